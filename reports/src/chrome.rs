@@ -10,7 +10,7 @@
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::recording::{Lane, Liveness, Recording, Step, StepInput};
-use zabsim_types::{ProcessId, ProgramId, ServerId, Time};
+use zabsim_types::{Error, ProcessId, ProgramId, ServerId, Time, error};
 
 /// A trace in the JSON object format.
 #[derive(Serialize)]
@@ -97,7 +97,7 @@ enum Value {
 }
 
 /// Serializes the recording as a JSON trace.
-pub fn chrome_trace(recording: &Recording) -> Result<String, String> {
+pub fn chrome_trace(recording: &Recording) -> Result<String, Error> {
     let mut builder = TraceBuilder::default();
     builder.add_processes(recording);
     builder.add_steps(recording);
@@ -111,7 +111,7 @@ pub fn chrome_trace(recording: &Recording) -> Result<String, String> {
         },
         trace_events: builder.events,
     };
-    serde_json::to_string(&file).map_err(|error| format!("cannot serialize the trace: {error}"))
+    serde_json::to_string(&file).map_err(|error| error!("cannot serialize the trace: {error}"))
 }
 
 /// Returns the trace process ID of a lane (the simulator, a server, a client or a program). IDs

@@ -9,7 +9,7 @@ use crate::visible;
 use maud::{Html, html};
 use std::collections::BTreeMap;
 use zabsim_types::recording::{Lane, Message, OperationOutcome, Recording};
-use zabsim_types::{ServerId, Time};
+use zabsim_types::{Error, ServerId, Time, error};
 
 /// The phase of a failover that a diagram shows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -78,7 +78,7 @@ const SYNC_MESSAGES: &[&str] = &[
 ];
 
 /// Renders one phase of the first failover. Fails if the run has no failover or lacks that phase.
-pub fn render_failover(recording: &Recording, scene: Scene) -> Result<String, String> {
+pub fn render_failover(recording: &Recording, scene: Scene) -> Result<String, Error> {
     let terms = terms(recording);
     let failover = terms.windows(2).find_map(|pair| match pair {
         [old, new] if old.server != new.server => Some((old, new, old.until?)),
@@ -101,7 +101,7 @@ pub fn render_failover(recording: &Recording, scene: Scene) -> Result<String, St
         Scene::Return => rejoin_diagram(recording, old, new, lost_at),
     };
     let diagram = diagram.filter(|diagram| !diagram.arrows.is_empty());
-    let diagram = diagram.ok_or_else(|| format!("this run has no {} to show", scene.name()))?;
+    let diagram = diagram.ok_or_else(|| error!("this run has no {} to show", scene.name()))?;
     Ok(diagram.svg().into_string())
 }
 

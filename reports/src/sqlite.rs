@@ -7,7 +7,7 @@ use zabsim_types::recording::{
     Operation, OperationOutcome, Place, Recording, Step, StepInput, Znode,
 };
 use zabsim_types::run::Violation;
-use zabsim_types::{Time, Zxid};
+use zabsim_types::{Error, Time, Zxid};
 
 /// The data that is exported for every run, even without a recording.
 #[derive(Clone, PartialEq, Debug)]
@@ -67,8 +67,8 @@ pub struct Tables<'a> {
 /// Creates a database at `file`, which must be new, and calls `fill` to add its rows.
 pub fn sqlite(
     file: &Path,
-    fill: impl FnOnce(&Tables<'_>) -> Result<(), String>,
-) -> Result<(), String> {
+    fill: impl FnOnce(&Tables<'_>) -> Result<(), Error>,
+) -> Result<(), Error> {
     let mut connection = Connection::open(file).map_err(sqlite_error)?;
     // The file is not used until it is complete, so it needs no journal.
     let set = connection.execute_batch("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF;");
@@ -78,7 +78,11 @@ pub fn sqlite(
     };
     tables.create_schema().map_err(sqlite_error)?;
     fill(&tables)?;
-    tables.db.commit().map_err(sqlite_error)
+    tables
+        .db
+        .commit()
+        .map_err(sqlite_error)
+        .map_err(Error::from)
 }
 
 impl Tables<'_> {
@@ -92,25 +96,32 @@ impl Tables<'_> {
     }
 
     /// Adds a run with its violation, coverage marks and recovery times.
-    pub fn add_run(&self, run: &RunRow) -> Result<RunId, String> {
-        self.insert_run(run).map_err(sqlite_error)
+    pub fn add_run(&self, run: &RunRow) -> Result<RunId, Error> {
+        self.insert_run(run)
+            .map_err(sqlite_error)
+            .map_err(Error::from)
     }
 
     /// Adds a run's recorded operations, znodes and events.
-    pub fn add_recording(&self, run: RunId, recording: &Recording) -> Result<(), String> {
+    pub fn add_recording(&self, run: RunId, recording: &Recording) -> Result<(), Error> {
         let operations = self.insert_operations(run, &recording.operations);
         operations
             .and_then(|()| self.insert_znodes(run, &recording.znodes))
             .and_then(|()| self.insert_events(run, recording))
             .map_err(sqlite_error)
+            .map_err(Error::from)
     }
 
     /// Records that the `events` table has this run's steps only for the period from `from` to
     /// `until`.
-    pub fn add_window(&self, run: RunId, from: Time, until: Time) -> Result<(), String> {
+    pub fn add_window(&self, run: RunId, from: Time, until: Time) -> Result<(), Error> {
         let sql = "INSERT INTO partial_runs VALUES (?, ?, ?)";
         let row = params![run.0, from.0 as i64, until.0 as i64];
-        self.db.execute(sql, row).map(drop).map_err(sqlite_error)
+        self.db
+            .execute(sql, row)
+            .map(drop)
+            .map_err(sqlite_error)
+            .map_err(Error::from)
     }
 
     fn insert_run(&self, run: &RunRow) -> rusqlite::Result<RunId> {

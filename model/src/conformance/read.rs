@@ -323,7 +323,7 @@ mod tests {
     fn unsupported_input_is_named_in_the_error() {
         let line = r#"{"id":"x","title":"t","steps":[{"op":"fly","args":{}}]}"#;
         let error = parse(line).expect_err("an unknown operation is rejected");
-        assert_eq!(error.what, "case x, step 1: unknown operation `fly`");
+        assert_eq!(error.what, "case x, step 1: unknown operation `fly`".into());
     }
 
     #[test]
@@ -336,11 +336,14 @@ mod tests {
         assert_eq!(parse("{").expect_err("invalid JSON is rejected").line, 1);
         let text = r#"{"id":"x","title":"t","steps":[{"op":"delete","args":{"path":"/a","version":"3"}}]}"#;
         let error = parse(text).expect_err("a quoted version is rejected");
-        assert!(error.what.contains("`version` is \"3\""), "{error}");
+        assert!(
+            error.what.to_string().contains("`version` is \"3\""),
+            "{error}"
+        );
         let error = parse(r#"{"id":"x","title":"t","steps":[{"op":"sleep","args":{}}]}"#);
         assert_eq!(
             error.expect_err("a step without `ms` is rejected").what,
-            "case x, step 1: sleep: `ms` must be a number"
+            "case x, step 1: sleep: `ms` must be a number".into()
         );
     }
 }

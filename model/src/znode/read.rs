@@ -38,7 +38,9 @@ use zabsim_collections::{Lookup, LookupSet};
 use zabsim_guarantees::CommittedLog;
 use zabsim_guarantees::history_file::tree_lines::TREE;
 use zabsim_guarantees::history_file::{END, SETTINGS, TXN};
-use zabsim_types::{CallId, HistoryEvent, HistoryKind, Op, ProcessId, Reply, SessionId};
+use zabsim_types::{
+    CallId, Error, HistoryEvent, HistoryKind, Op, ProcessId, Reply, SessionId, error,
+};
 
 /// The maximum decrease of timestamps between lines, in milliseconds. A recorder's thread may be
 /// overtaken between reading the clock and writing its line, which explains small decreases. A
@@ -214,7 +216,7 @@ struct Reader {
 
 impl Reader {
     /// Returns an error at the current line.
-    fn fail<T>(&self, what: impl Into<String>) -> Result<T, InputError> {
+    fn fail<T>(&self, what: impl Into<Error>) -> Result<T, InputError> {
         Err(InputError::new(self.line, what))
     }
 
@@ -259,16 +261,16 @@ impl Reader {
             (Some(_), None) => Format::Recorded,
             (None, Some(_)) => Format::Own,
             (Some(_), Some(_)) => {
-                return self.fail(
-                    "the line has both `time_ns` and `time_us`\nhint: use `time_ns` in a recorded \
+                return self.fail(error!("the line has both `time_ns` and `time_us`").hint(
+                    "use `time_ns` in a recorded \
                      history, and `time_us` in a zabsim run",
-                );
+                ));
             }
             (None, None) => {
-                return self.fail(
-                    "the line has no timestamp\nhint: use `time_ns` in a recorded history, and \
+                return self.fail(error!("the line has no timestamp").hint(
+                    "use `time_ns` in a recorded history, and \
                      `time_us` in a zabsim run",
-                );
+                ));
             }
         };
         match self.format {
@@ -284,7 +286,7 @@ impl Reader {
     }
 
     /// Finishes `tree` if it is complete, and otherwise expects another node line.
-    fn continue_tree(&mut self, tree: PartialTree) -> Result<(), String> {
+    fn continue_tree(&mut self, tree: PartialTree) -> Result<(), Error> {
         match tree.is_complete() {
             true => self.initial_tree = Some(tree.finish()?),
             false => self.partial_tree = Some(tree),
@@ -331,10 +333,8 @@ impl Reader {
             Some(TREE) if self.lines == 2 && self.events.is_empty() => {
                 PartialTree::begin(text).and_then(|tree| self.continue_tree(tree))
             }
-            Some(TREE) => Err(
-                "misplaced `tree` line\nhint: put the initial tree directly after the settings"
-                    .to_owned(),
-            ),
+            Some(TREE) => Err(error!("misplaced `tree` line")
+                .hint("put the initial tree directly after the settings")),
             Some(TXN) => self.metadata.read_txn(text),
             Some(END) => {
                 self.ended = true;
@@ -343,6 +343,7 @@ impl Reader {
             }
             _ if self.metadata.is_after_events() => {
                 Err("unexpected event after the log; all events must precede it".to_owned())
+                    .map_err(Error::from)
             }
             _ => return self.parse_native_event(text),
         };

@@ -264,7 +264,7 @@ fn errors_report_their_line() {
     for (lines, line, what) in cases {
         let input_error = read_lines(&lines).expect_err(what);
         assert!(
-            input_error.what.contains(what),
+            input_error.what.to_string().contains(what),
             "{input_error} does not contain: {what}"
         );
         assert_eq!(input_error.line, line, "{input_error}");
@@ -275,7 +275,10 @@ fn errors_report_their_line() {
     assert_eq!(
         (
             input_error.line,
-            input_error.what.contains("incomplete JSON object")
+            input_error
+                .what
+                .to_string()
+                .contains("incomplete JSON object")
         ),
         (11, true),
         "{input_error}"
@@ -384,7 +387,7 @@ fn inconsistent_fields_are_rejected() {
     for (read, line, what) in invalid {
         let input_error = read.expect_err(what);
         assert!(
-            input_error.what.contains(what),
+            input_error.what.to_string().contains(what),
             "{input_error} does not contain: {what}"
         );
         assert_eq!(input_error.line, line, "{input_error}");
@@ -401,7 +404,7 @@ fn a_truncated_gzip_file_is_rejected() {
     let input_error =
         read(&bytes[..bytes.len() / 2], &mut |_| {}).expect_err("a truncated file is rejected");
     assert!(
-        input_error.line > 100 && input_error.what.contains("cannot read further"),
+        input_error.line > 100 && input_error.what.to_string().contains("cannot read further"),
         "{input_error}"
     );
 }
@@ -425,7 +428,10 @@ fn a_truncated_native_history_is_rejected() {
             read_lines(&own[..kept]).expect_err("a file truncated at a line break is rejected");
         let what =
             "the file is truncated: it has no end marker (type `end`, with the number of events)";
-        assert!(input_error.what.starts_with(what), "{input_error}");
+        assert!(
+            input_error.what.to_string().starts_with(what),
+            "{input_error}"
+        );
         assert_eq!(input_error.line, kept as u64 + 1);
     }
     for left_out in 0..count {
@@ -438,7 +444,9 @@ fn a_truncated_native_history_is_rejected() {
         );
         let pairs = ["was never invoked", &counted];
         assert!(
-            pairs.iter().any(|what| input_error.what.contains(what)),
+            pairs
+                .iter()
+                .any(|what| input_error.what.to_string().contains(what)),
             "{input_error}"
         );
     }

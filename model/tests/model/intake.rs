@@ -318,7 +318,7 @@ fn damaged(mut bytes: Vec<u8>, damages: &[(Damage, Index)]) -> Vec<u8> {
 /// Checks that an error's line is in the file or just after its end, or that the error concerns the
 /// whole file.
 fn check_error_location(input_error: &InputError, bytes: &[u8]) -> Result<(), TestCaseError> {
-    prop_assert!(!input_error.what.is_empty());
+    prop_assert!(!input_error.what.message.is_empty());
     // Skip gzip files, whose lines cannot be counted from the compressed bytes.
     if bytes.starts_with(&[0x1f, 0x8b]) {
         return Ok(());
@@ -331,7 +331,7 @@ fn check_error_location(input_error: &InputError, bytes: &[u8]) -> Result<(), Te
     let whole_file_keywords = ["empty", "neither", "no case"];
     let concerns_whole_file = whole_file_keywords
         .iter()
-        .any(|word| input_error.what.contains(word));
+        .any(|word| input_error.what.to_string().contains(word));
     prop_assert!(input_error.line > 0 || concerns_whole_file, "{input_error}");
     Ok(())
 }

@@ -5,9 +5,10 @@ use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use std::time::Duration;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::visible::shown;
+use zabsim_types::{Error, error};
 
 /// Renders JUnit XML, with one test case per passing scenario and one per distinct failure.
-pub fn junit(summary: &Summary) -> Result<String, String> {
+pub fn junit(summary: &Summary) -> Result<String, Error> {
     let mut report = Report::new("zabsim campaign");
     report.set_time(Duration::from_millis(summary.wall_ms));
     for scenario in &summary.scenarios {
@@ -30,7 +31,7 @@ pub fn junit(summary: &Summary) -> Result<String, String> {
     }
     let text = report
         .to_string()
-        .map_err(|error| format!("cannot serialize the JUnit report: {error}"))?;
+        .map_err(|error| error!("cannot serialize the JUnit report: {error}"))?;
     // Jenkins' schema allows `skipped` on each suite, but not on the root element.
     Ok(text.replacen(" skipped=\"0\"", "", 1))
 }

@@ -24,6 +24,7 @@ use zabsim_types::redaction::is_same_text;
 use zabsim_types::symptom::{has_other_failures, symptom};
 use zabsim_types::text::quoted;
 use zabsim_types::visible::shown;
+use zabsim_types::{Error, error};
 
 /// The failures that earlier campaigns had.
 pub struct Baseline {
@@ -56,7 +57,7 @@ impl Baseline {
     ///
     /// # Errors
     /// Fails if a summary cannot be read.
-    pub fn read(campaigns: &[PathBuf]) -> Result<Option<Baseline>, String> {
+    pub fn read(campaigns: &[PathBuf]) -> Result<Option<Baseline>, Error> {
         let mut known = Baseline {
             fingerprints: BTreeSet::new(),
             symptoms: BTreeSet::new(),
@@ -71,7 +72,7 @@ impl Baseline {
                 true => campaign.join(SUMMARY),
                 false => campaign.clone(),
             };
-            let describe_error = |reason: String| format!("--after {}: {reason}", file.display());
+            let describe_error = |reason: Error| error!("--after {}: {reason}", file.display());
             let (
                 earlier,
                 SummaryAdditions {
@@ -236,7 +237,7 @@ impl Baseline {
 
     /// Marks the new failures, and rewrites the results if `dir` is given. Returns the notes about
     /// those failures.
-    pub fn mark(&self, results: &mut Results, dir: Option<&Path>) -> Result<String, String> {
+    pub fn mark(&self, results: &mut Results, dir: Option<&Path>) -> Result<String, Error> {
         self.mark_summary(&mut results.summary, &results.insights);
         for failure in &results.summary.failures {
             let symptom = symptom(&failure.check, &failure.shape, &failure.phase);

@@ -19,6 +19,7 @@ use zabsim_driver::Deadline;
 use zabsim_reports::typed;
 use zabsim_simulator::Stream;
 use zabsim_support::{clock, streams};
+use zabsim_types::Error;
 
 /// The interval between fsyncs of the journal. Lines survive a killed process even without an
 /// fsync.
@@ -35,7 +36,7 @@ impl Campaign {
         stop: &Stop,
         log: &mut dyn Write,
         on_failure: &mut dyn FnMut(&NewFailure),
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let for_ms = self.time_limit_ms(options);
         let goal = Goal {
             runs: self.items.count(),
@@ -159,7 +160,7 @@ impl Campaign {
     }
 
     /// Completes the record of a run, appends it to the journal and adds it to the totals.
-    fn record_run(&mut self, dir: &Path, run: Executed) -> Result<RunRecord, String> {
+    fn record_run(&mut self, dir: &Path, run: Executed) -> Result<RunRecord, Error> {
         let (mut record, known) = (run.record, &mut self.totals.findings);
         known.keep_new(&mut record.new);
         record.new.programs = known
@@ -191,7 +192,7 @@ impl Campaign {
 
     /// Adds warnings about the whole campaign. They become part of the `last` run that this process
     /// journaled, so that a merge shows them too.
-    fn add_notes(&mut self, notes: Vec<String>, last: Option<RunRecord>) -> Result<(), String> {
+    fn add_notes(&mut self, notes: Vec<String>, last: Option<RunRecord>) -> Result<(), Error> {
         self.warnings.extend(notes.clone());
         let Some(mut last) = last.filter(|_| !notes.is_empty()) else {
             return Ok(());

@@ -18,6 +18,7 @@ use zabsim_runner::shrink::{self, BUDGET, Goal, Kept, Request, sizes};
 use zabsim_support::clock;
 use zabsim_types::run::Verdict;
 use zabsim_types::visible::shown;
+use zabsim_types::{Error, error};
 
 /// The time limit for saving failed runs after an urgent stop request.
 const SHUTDOWN_SAVE_LIMIT: Duration = Duration::from_secs(10);
@@ -31,7 +32,7 @@ impl Campaign {
         dir: &Directory,
         config: &WorkerConfig,
         stop: &Stop,
-    ) -> Result<Vec<String>, String> {
+    ) -> Result<Vec<String>, Error> {
         let mut remarks = Vec::new();
         let until = Deadline::after(stop.is_urgent().then_some(SHUTDOWN_SAVE_LIMIT));
         // The runs of one scenario share a worker, so that it rehearses them only once.
@@ -70,12 +71,12 @@ impl Campaign {
                     let generated = self.generate(&stored, seed)?.to_toml();
                     let reason = shown(&format!("{reason}\n"));
                     let saved = fs::create_dir_all(&path)
-                        .map_err(|error| format!("cannot create {}: {error}", path.display()))
+                        .map_err(|error| error!("cannot create {}: {error}", path.display()))
                         .and_then(|()| {
                             outputs::write(&path.join("scenario.toml"), Kind::Part, &generated)
                         })
                         .and_then(|()| outputs::write(&path.join(WHY), Kind::Part, &reason));
-                    remarks.extend(saved.err());
+                    remarks.extend(saved.err().map(|error| error.to_string()));
                 }
             }
         }
@@ -83,13 +84,13 @@ impl Campaign {
     }
 
     /// Returns the scenario of a failed run of the campaign in `dir`.
-    fn scenario_of(&self, run: &ToSave, dir: &Path) -> Result<CampaignScenario, String> {
+    fn scenario_of(&self, run: &ToSave, dir: &Path) -> Result<CampaignScenario, Error> {
         let Some(file) = run.derived_file.as_ref().map(|file| dir.join(file)) else {
             return self.scenario(&run.scenario).cloned();
         };
         let name = file.display().to_string();
         let toml =
-            fs::read_to_string(&file).map_err(|error| format!("cannot read {name}: {error}"))?;
+            fs::read_to_string(&file).map_err(|error| error!("cannot read {name}: {error}"))?;
         Ok(CampaignScenario { name, toml })
     }
 
@@ -102,7 +103,7 @@ impl Campaign {
         stop: &Stop,
         time: Duration,
         log: &mut dyn Write,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let insights = &ended.results.insights;
         let failures = insights.by_cause(ended.results.summary.clone()).failures;
         let mut pending = Vec::new();
@@ -221,7 +222,7 @@ fn shrink_into(
         }
         error = match best.verify_check(check) {
             Ok(()) => kept.put(best).err(),
-            Err(reason) => Some(format!("{label}: {reason}")),
+            Err(reason) => Some(error!("{label}: {reason}")),
         };
         error.is_none()
     });
@@ -234,7 +235,9 @@ fn shrink_into(
                 sizes(&shrunk.scenario)
             );
             let verified = || shrunk.verify_without_checkpoint(request.runner);
-            error.or_else(|| verified().and_then(|()| kept.put(&shrunk)).err())
+            error
+                .or_else(|| verified().and_then(|()| kept.put(&shrunk)).err())
+                .map(|error| error.to_string())
         }
         Err(_) if request.runner.is_over() => None,
         Err(reason) => Some(format!("{label}: {reason}")),

@@ -11,6 +11,7 @@ use zabsim_format::library::read_bounded;
 use zabsim_model::intake::json;
 use zabsim_support::require_contained;
 use zabsim_types::campaign::{CAMPAIGN_SCHEMA, Summary};
+use zabsim_types::{Error, error};
 
 /// The journal's name in a campaign's directory.
 pub const JOURNAL: &str = "campaign.jsonl";
@@ -57,22 +58,20 @@ pub struct Directory {
 
 impl Directory {
     /// Creates the directory if necessary and locks it. Fails if another campaign holds the lock.
-    pub fn open(path: &Path) -> Result<Directory, String> {
+    pub fn open(path: &Path) -> Result<Directory, Error> {
         let name = path.display();
         require_replaceable(path)?;
         let mut campaign_files = [SUMMARY, SUMMARY_TEXT, JUNIT].into_iter();
         if !path.join(JOURNAL).exists()
             && let Some(file) = campaign_files.find(|file| path.join(file).exists())
         {
-            return Err(format!(
-                "{name} contains a {file} of another campaign\n\
-                 hint: choose another directory with --out"
-            ));
+            return Err(error!("{name} contains a {file} of another campaign")
+                .hint("choose another directory with --out"));
         }
         let created_directory = !path.exists();
         let created_lock_file = !path.join(LOCK).exists();
         fs::create_dir_all(path).map_err(|error| {
-            format!("cannot create {name}: {error}\nhint: choose another directory with --out")
+            error!("cannot create {name}: {error}").hint("choose another directory with --out")
         })?;
         let mut options = File::options();
         let lock = options
@@ -80,9 +79,8 @@ impl Directory {
             .create(true)
             .open(path.join(LOCK))
             .map_err(|error| {
-                format!(
-                    "cannot write to {name}: {error}\nhint: choose another directory with --out"
-                )
+                error!("cannot write to {name}: {error}")
+                    .hint("choose another directory with --out")
             })?;
         match lock.try_lock() {
             Ok(()) => Ok(Directory {
@@ -91,16 +89,15 @@ impl Directory {
                 created_directory,
                 created_lock_file,
             }),
-            Err(TryLockError::WouldBlock) => Err(format!(
-                "{name} is in use by another campaign\nhint: choose another directory with --out"
-            )),
-            Err(TryLockError::Error(error)) => Err(format!("cannot lock {name}: {error}")),
+            Err(TryLockError::WouldBlock) => Err(error!("{name} is in use by another campaign")
+                .hint("choose another directory with --out")),
+            Err(TryLockError::Error(error)) => Err(error!("cannot lock {name}: {error}")),
         }
     }
 
     /// Locks the directory of an existing campaign. For any other directory, the error lists its
     /// contents.
-    pub fn open_existing(path: &Path) -> Result<Directory, String> {
+    pub fn open_existing(path: &Path) -> Result<Directory, Error> {
         let name = path.display();
         if path.join(JOURNAL).exists() || path.join(LOCK).exists() {
             return Directory::open(path);
@@ -122,13 +119,11 @@ impl Directory {
             }
             Err(error) => error.to_string(),
         };
-        Err(format!(
-            "{name} has no campaign to resume ({found})\nhint: omit --resume to start one"
-        ))
+        Err(error!("{name} has no campaign to resume ({found})").hint("omit --resume to start one"))
     }
 
     /// Opens the next numbered directory, or the last existing one if `resume` is set.
-    pub fn numbered(resume: bool) -> Result<Directory, String> {
+    pub fn numbered(resume: bool) -> Result<Directory, Error> {
         let mut numbers: Vec<u32> = match fs::read_dir(DEFAULT_PARENT) {
             Ok(entries) => entries
                 .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
@@ -138,10 +133,10 @@ impl Directory {
         numbers.sort_unstable();
         let last = numbers.last().copied();
         match last {
-            None if resume => Err(format!(
-                "there is no campaign in {DEFAULT_PARENT}/ to resume\n\
-                 hint: specify its directory with --out"
-            )),
+            None if resume => Err(
+                error!("there is no campaign in {DEFAULT_PARENT}/ to resume")
+                    .hint("specify its directory with --out"),
+            ),
             Some(number) if resume => Directory::open(&numbered_path(number)),
             last => Directory::open(&numbered_path(last.unwrap_or(0) + 1)),
         }
@@ -166,7 +161,7 @@ impl Directory {
 }
 
 /// Fails if a campaign in `dir` could replace a file that zabsim must keep.
-fn require_replaceable(dir: &Path) -> Result<(), String> {
+fn require_replaceable(dir: &Path) -> Result<(), Error> {
     let is_new = !dir.join(JOURNAL).exists();
     for name in PASSED_CAMPAIGN_FILES {
         let file = dir.join(name);
@@ -220,43 +215,46 @@ const SUMMARY_BYTES_MAX: u64 = 64 << 20;
 pub(super) fn read_table<T: DeserializeOwned + Default>(
     dir: &Path,
     name: &str,
-) -> Result<T, String> {
+) -> Result<T, Error> {
     require_contained(dir, &[name])?;
     let file = dir.join(name);
     if !file.exists() {
         return Ok(T::default());
     }
     let text = read_bounded(&file, SUMMARY_BYTES_MAX, "table of results");
-    let parsed = text.and_then(|text| serde_json::from_str(&text).map_err(|it| it.to_string()));
-    parsed.map_err(|reason| format!("{}: {reason}\nhint: delete this file", file.display()))
+    let parsed =
+        text.and_then(|text| serde_json::from_str(&text).map_err(|error| error!("{error}")));
+    parsed.map_err(|reason| error!("{}: {reason}", file.display()).hint("delete this file"))
 }
 
 /// Reads a campaign's `summary.json`.
-pub fn read_summary(file: &Path) -> Result<Summary, String> {
-    let with_file_name = |reason: String| format!("{}: {reason}", file.display());
+pub fn read_summary(file: &Path) -> Result<Summary, Error> {
+    let with_file_name = |reason: Error| error!("{}: {reason}", file.display());
     let text = read_bounded(file, SUMMARY_BYTES_MAX, "summary").map_err(with_file_name)?;
     let value = json::document(&text)
-        .map_err(|error| with_file_name(format!("invalid campaign summary: {error}")))?;
+        .map_err(|error| with_file_name(error!("invalid campaign summary: {error}")))?;
     match value.get("schema").and_then(serde_json::Value::as_u64) {
         Some(schema) if (1..=u64::from(CAMPAIGN_SCHEMA)).contains(&schema) => {}
         Some(schema) => {
-            return Err(with_file_name(format!(
-                "written with schema {schema}; this build reads schemas 1 to {CAMPAIGN_SCHEMA}\n\
-                 hint: upgrade zabsim"
-            )));
+            return Err(with_file_name(
+                error!(
+                    "written with schema {schema}; this build reads schemas 1 to {CAMPAIGN_SCHEMA}"
+                )
+                .hint("upgrade zabsim"),
+            ));
         }
         None => {
             return Err(with_file_name(
-                "invalid campaign summary: `schema` is missing".to_string(),
+                "invalid campaign summary: `schema` is missing".into(),
             ));
         }
     }
     serde_json::from_value(value)
-        .map_err(|error| with_file_name(format!("invalid campaign summary: {error}")))
+        .map_err(|error| with_file_name(error!("invalid campaign summary: {error}")))
 }
 
 /// Checks that reading the campaign in `dir` follows no link out of that directory.
-pub fn require_contained_campaign(dir: &Path) -> Result<(), String> {
+pub fn require_contained_campaign(dir: &Path) -> Result<(), Error> {
     let compressed = format!("{JOURNAL}.gz");
     let names = [
         JOURNAL,
@@ -280,7 +278,10 @@ mod tests {
         let path = dir.path().join("campaign");
         let locked_dir = Directory::open(&path).expect("the directory is unlocked");
         let error = Directory::open(&path).expect_err("the directory is locked");
-        assert!(error.contains("in use by another campaign"), "{error}");
+        assert!(
+            error.to_string().contains("in use by another campaign"),
+            "{error}"
+        );
         drop(locked_dir);
         Directory::open(&path).expect("the directory is unlocked");
     }

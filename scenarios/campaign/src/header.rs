@@ -11,6 +11,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use zabsim_runner::run::checklist::Checklist;
 use zabsim_runner::version::COMMIT;
 use zabsim_simulator::ProgramSpec;
+use zabsim_types::Error;
 
 /// The format version of new journals.
 pub(super) const JOURNAL_SCHEMA: u32 = 7;
@@ -57,12 +58,12 @@ pub struct Header {
 impl Header {
     /// Verifies that the scenarios' programs exist. Otherwise every seed would be recorded as
     /// crashed. Also verifies that their variables are unchanged.
-    pub(super) fn check_programs(&self) -> Result<(), String> {
+    pub(super) fn check_programs(&self) -> Result<(), Error> {
         let mut scenarios = self.scenarios.iter().flat_map(parse_pinned);
         scenarios.try_for_each(|mut scenario| {
             let (resolved, mask) = scenario.pin_variables()?;
             ProgramSpec::check_all(&resolved.programs)
-                .map_err(|it| mask.apply(&it.to_string()).into_owned())
+                .map_err(|error| mask.apply(&error.to_string()).into_owned().into())
         })
     }
 

@@ -23,6 +23,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use zabsim_support::clock;
+use zabsim_types::Error;
 use zabsim_types::run::Verdict;
 
 /// The number of seed ranges.
@@ -100,7 +101,7 @@ impl Hunt {
         &self,
         stop: &Stop,
         on_progress: &mut dyn FnMut(u64, usize),
-    ) -> Result<Option<Vec<Catch>>, String> {
+    ) -> Result<Option<Vec<Catch>>, Error> {
         let state = Mutex::new(State {
             next_run: 0,
             caught: BTreeMap::new(),

@@ -26,6 +26,7 @@ use zabsim_model::intake::text::Utf8;
 use zabsim_model::intake::{json, json_error_message};
 use zabsim_reports::write_error_message;
 use zabsim_types::run::Verdict;
+use zabsim_types::{Error, error};
 
 /// The maximum line length. The longest line is a header with several large scenarios.
 const LINE_BYTES_MAX: usize = 64 << 20;
@@ -96,8 +97,8 @@ enum HeaderState {
 /// error from `take` ends the read and is reported with the line number.
 pub fn read(
     path: &Path,
-    mut take: impl FnMut(Entry) -> Result<(), String>,
-) -> Result<Extent, String> {
+    mut take: impl FnMut(Entry) -> Result<(), Error>,
+) -> Result<Extent, Error> {
     let mut upgrade = upgrade::Upgrade::new(path.parent());
     read_stored(path, |mut entry| {
         match &mut entry {
@@ -111,8 +112,8 @@ pub fn read(
 /// Like [`read`], but reads no other file, and leaves the marks of earlier releases as they are.
 pub(super) fn read_stored(
     path: &Path,
-    mut take: impl FnMut(Entry) -> Result<(), String>,
-) -> Result<Extent, String> {
+    mut take: impl FnMut(Entry) -> Result<(), Error>,
+) -> Result<Extent, Error> {
     let name = path.display();
     let describe_error = |error: io::Error| match error.kind() {
         io::ErrorKind::Unsupported => format!("{name}: this is {error}"),
@@ -138,7 +139,7 @@ pub(super) fn read_stored(
         }
         number += 1;
         bytes += length as u64;
-        let with_location = |reason: String| format!("{name}:{number}: {reason}");
+        let with_location = |reason: Error| error!("{name}:{number}: {reason}");
         let text = text.trim_ascii();
         if is_surrounding_text(text) {
             continue;
@@ -153,13 +154,13 @@ pub(super) fn read_stored(
             Ok(_) => {
                 state = HeaderState::Lost;
                 damaged.push(with_location(
-                    "missing header; skipping the runs up to the next one".to_string(),
+                    "missing header; skipping the runs up to the next one".into(),
                 ));
             }
-            Err(ParseError::UnsupportedSchema(reason)) => return Err(with_location(reason)),
+            Err(ParseError::UnsupportedSchema(reason)) => return Err(with_location(reason.into())),
             Err(ParseError::Damaged(reason)) if begins_with(text, b"\"charter\"") => {
                 state = HeaderState::Lost;
-                damaged.push(with_location(format!(
+                damaged.push(with_location(error!(
                     "{reason}; skipping the runs of this header"
                 )));
             }
@@ -167,10 +168,10 @@ pub(super) fn read_stored(
             Err(ParseError::Damaged(reason))
                 if state == HeaderState::Start && !begins_with(text, b"\"run\"") =>
             {
-                return Err(with_location(reason));
+                return Err(with_location(reason.into()));
             }
             Err(ParseError::Damaged(reason)) => {
-                damaged.push(with_location(format!("{reason}; skipping this run")));
+                damaged.push(with_location(error!("{reason}; skipping this run")));
             }
         }
     };
@@ -180,7 +181,7 @@ pub(super) fn read_stored(
         _ => Ok(Extent {
             bytes,
             torn,
-            damaged,
+            damaged: damaged.iter().map(Error::to_string).collect(),
             is_edited,
         }),
     }
@@ -218,10 +219,11 @@ fn parse(text: &[u8]) -> Result<Entry, ParseError> {
         let number = schema.and_then(Value::as_u64);
         if !number.is_some_and(|schema| (1..=u64::from(JOURNAL_SCHEMA)).contains(&schema)) {
             let schema = schema.map_or("no schema".to_string(), |found| format!("schema {found}"));
-            return Err(ParseError::UnsupportedSchema(format!(
-                "written with {schema}; this build reads schemas 1 to {JOURNAL_SCHEMA}\n\
-                 hint: use the version of zabsim that wrote it"
-            )));
+            return Err(ParseError::UnsupportedSchema(
+                error!("written with {schema}; this build reads schemas 1 to {JOURNAL_SCHEMA}")
+                    .hint("use the version of zabsim that wrote it")
+                    .to_string(),
+            ));
         }
     }
     let line = Entry::from_json(value).map_err(invalid_line)?;
@@ -239,8 +241,8 @@ fn parse(text: &[u8]) -> Result<Entry, ParseError> {
 
 /// Rewrites an edited journal as plain UTF-8 JSON Lines. Keeps only the first `bytes` bytes of the
 /// converted text, which drops a torn last line.
-fn normalize(path: &Path, bytes: u64) -> Result<(), String> {
-    let describe_error = |error: io::Error| format!("cannot write {}: {error}", path.display());
+fn normalize(path: &Path, bytes: u64) -> Result<(), Error> {
+    let describe_error = |error: io::Error| error!("cannot write {}: {error}", path.display());
     let new = outputs::temporary_path(path);
     let lines = io::Read::take(open(path).map_err(describe_error)?, bytes);
     let mut file = BufWriter::new(File::create_new(&new).map_err(describe_error)?);
@@ -270,9 +272,9 @@ pub struct Journal {
 
 impl Journal {
     /// Creates a journal. The file appears atomically, with its header already in it.
-    pub fn begin(path: &Path, spec: &Header) -> Result<Journal, String> {
+    pub fn begin(path: &Path, spec: &Header) -> Result<Journal, Error> {
         let new = outputs::temporary_path(path);
-        let describe_error = |error: io::Error| format!("cannot write {}: {error}", path.display());
+        let describe_error = |error: io::Error| error!("cannot write {}: {error}", path.display());
         File::create_new(&new).map_err(describe_error)?;
         // In append mode, every write goes to the end of the file, even after a failed `append` has
         // truncated the file.
@@ -293,11 +295,11 @@ impl Journal {
 
     /// Reopens a journal for appending and truncates any torn last line. `extent` comes from
     /// [`read`].
-    pub fn resume(path: &Path, extent: Extent) -> Result<Journal, String> {
+    pub fn resume(path: &Path, extent: Extent) -> Result<Journal, Error> {
         if extent.is_edited {
             normalize(path, extent.bytes)?;
         }
-        let describe_error = |error: io::Error| format!("cannot write {}: {error}", path.display());
+        let describe_error = |error: io::Error| error!("cannot write {}: {error}", path.display());
         let file = OpenOptions::new()
             .append(true)
             .open(path)
@@ -315,39 +317,39 @@ impl Journal {
     }
 
     /// Appends a line with a single write. On failure, truncates any partial line.
-    pub fn append(&mut self, line: &Entry) -> Result<(), String> {
+    pub fn append(&mut self, line: &Entry) -> Result<(), Error> {
         let mut text = serde_json::to_vec(line).map_err(|error| error.to_string())?;
         text.push(b'\n');
         if let Err(error) = self.file.write_all(&text) {
             // If the truncation fails too, a torn last line remains, which readers drop.
             let _ = self.file.set_len(self.bytes);
             let reason = write_error_message(&error);
-            return Err(format!("cannot write {}: {reason}", self.path.display()));
+            return Err(error!("cannot write {}: {reason}", self.path.display()));
         }
         self.bytes += text.len() as u64;
         Ok(())
     }
 
     /// Removes the last line, which must be `line`.
-    pub fn retract(&mut self, line: &Entry) -> Result<(), String> {
+    pub fn retract(&mut self, line: &Entry) -> Result<(), Error> {
         let text = serde_json::to_vec(line).map_err(|error| error.to_string())?;
         self.bytes -= text.len() as u64 + 1;
         let done = self.file.set_len(self.bytes);
-        done.map_err(|error| format!("cannot write {}: {error}", self.path.display()))
+        done.map_err(|error| error!("cannot write {}: {error}", self.path.display()))
     }
 
     /// Moves the journal to `path`.
-    pub fn rename(&mut self, path: &Path) -> Result<(), String> {
+    pub fn rename(&mut self, path: &Path) -> Result<(), Error> {
         std::fs::rename(&self.path, path)
-            .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+            .map_err(|error| error!("cannot write {}: {error}", path.display()))?;
         self.path = path.to_path_buf();
         Ok(())
     }
 
     /// Flushes the journal to disk with `fdatasync`.
-    pub fn sync(&mut self) -> Result<(), String> {
+    pub fn sync(&mut self) -> Result<(), Error> {
         let done = self.file.sync_data();
-        done.map_err(|error| format!("cannot write {}: {error}", self.path.display()))
+        done.map_err(|error| error!("cannot write {}: {error}", self.path.display()))
     }
 }
 

@@ -112,6 +112,7 @@ use zabsim_format::format::{Scenario, duration_text};
 use zabsim_simulator::recovery::Basis;
 use zabsim_support::clock;
 use zabsim_types::seed_cycles::SEEDS_PER_FAULT_CYCLE;
+use zabsim_types::{Error, error};
 
 /// The options of a campaign. When resuming, an option that is `None` keeps its stored value.
 #[derive(Clone, Debug)]
@@ -198,18 +199,15 @@ impl Campaign {
         options: &CampaignOptions,
         mode: lifecycle::Mode<'_>,
         dir: &Directory,
-    ) -> Result<(Campaign, Vec<String>), String> {
+    ) -> Result<(Campaign, Vec<String>), Error> {
         let path = dir.journal();
         // An edited journal lacks the signature, but still has a header.
         if !options.resume && resume::stored_scenarios(&dir.path).is_empty() {
             outputs::require_replaceable(&path, Kind::Part)?;
         }
         match (path.exists(), options.resume) {
-            (true, false) => Err(format!(
-                "{} already contains a campaign\n\
-                 hint: continue it with --resume, or choose another directory with --out",
-                dir.path.display()
-            )),
+            (true, false) => Err(error!("{} already contains a campaign", dir.path.display())
+                .hint("continue it with --resume, or choose another directory with --out")),
             (true, true) => Campaign::resume(options, dir),
             // Even with `--resume` there may be no journal, if the earlier process was killed
             // before it created the journal.
@@ -222,14 +220,14 @@ impl Campaign {
         options: &CampaignOptions,
         mode: lifecycle::Mode<'_>,
         dir: &Directory,
-    ) -> Result<Campaign, String> {
+    ) -> Result<Campaign, Error> {
         let path = &dir.journal();
         let scenarios = options.scenarios.clone().ok_or_else(|| {
-            format!(
-                "{}: the campaign was killed before it started\n\
-                 hint: repeat the original command, including its scenarios",
+            error!(
+                "{}: the campaign was killed before it started",
                 path.display()
             )
+            .hint("repeat the original command, including its scenarios")
         })?;
         let seeds = options.seeds.unwrap_or(ALL_SEEDS);
         let mut spec = Header::new(
@@ -239,11 +237,11 @@ impl Campaign {
             options.recheck_per_mille.unwrap_or(0),
         );
         if spec.items().count() == 0 {
-            return Err(format!(
-                "shard {} of the seeds {} is empty, so there is nothing to run\n\
-                 hint: use more seeds or fewer shards",
+            return Err(error!(
+                "shard {} of the seeds {} is empty, so there is nothing to run",
                 spec.shard, spec.seeds
-            ));
+            )
+            .hint("use more seeds or fewer shards"));
         }
         spec.check_programs()?;
         let default_limit = (seeds.last == u64::MAX).then_some(DEFAULT_DURATION);
@@ -376,7 +374,7 @@ impl Campaign {
             ended.remarks = self.save_failures(dir, config, stop)?;
             self.update_results(&mut ended, cut_short)
         });
-        ended.broken = written.err();
+        ended.broken = written.err().map(|error| error.to_string());
         ended
     }
 
@@ -385,14 +383,14 @@ impl Campaign {
         &self,
         ended: &mut CampaignEnd,
         cut_short: Option<String>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let wall_ms = ended.results.summary.wall_ms;
         ended.results = self.totals.results(wall_ms, cut_short, &ended.dir);
         ended.results.write(&ended.dir, "")
     }
 
     /// Generates the concrete scenario for `seed`.
-    fn generate(&self, stored: &CampaignScenario, seed: u64) -> Result<Scenario, String> {
+    fn generate(&self, stored: &CampaignScenario, seed: u64) -> Result<Scenario, Error> {
         Ok(generate(
             &parse_scenario(stored)?,
             self.corpus.as_ref(),
@@ -403,7 +401,7 @@ impl Campaign {
     /// Adds the scenarios that reached new coverage to the corpus, and copies them to the
     /// campaign's directory. This happens only at the end of the campaign, so that no run depends
     /// on the results of other runs.
-    fn add_to_corpus(&self, dir: &Directory) -> Result<(), String> {
+    fn add_to_corpus(&self, dir: &Directory) -> Result<(), Error> {
         let Some(stored_corpus) = &self.spec.corpus else {
             return Ok(());
         };
@@ -419,7 +417,7 @@ impl Campaign {
     /// Removes the entries that this campaign added to the corpus when it last ended. The resumed
     /// campaign may find smaller entries for the same coverage, and must leave the same corpus as
     /// an uninterrupted campaign would.
-    fn remove_corpus_additions(&self, dir: &Directory) -> Result<(), String> {
+    fn remove_corpus_additions(&self, dir: &Directory) -> Result<(), Error> {
         let discoveries = dir.path.join(DISCOVERIES);
         let Some(stored_corpus) = &self.spec.corpus else {
             return Ok(());
@@ -435,7 +433,7 @@ impl Campaign {
     }
 
     /// Returns the scenario with this name in the header.
-    fn scenario(&self, name: &str) -> Result<&CampaignScenario, String> {
+    fn scenario(&self, name: &str) -> Result<&CampaignScenario, Error> {
         let found = self.spec.scenarios.iter().find(|it| it.name == name);
         Ok(found.ok_or("the run's scenario is not in the journal's header")?)
     }

@@ -7,6 +7,7 @@ use super::results::CampaignEnd;
 use super::worker_process::WorkerConfig;
 use super::{Campaign, CampaignOptions, Stop};
 use std::io::Write;
+use zabsim_types::{Error, error};
 
 /// Runs a campaign until it is complete or a signal stops it, and writes its results. Progress
 /// messages go to `log`. Unless `has_checkpoints` is set, every run starts its real processes.
@@ -14,7 +15,7 @@ pub fn run_campaign(
     options: &CampaignOptions,
     has_checkpoints: bool,
     log: &mut dyn Write,
-) -> Result<CampaignEnd, String> {
+) -> Result<CampaignEnd, Error> {
     let mode = Mode::of(options, has_checkpoints);
     run_with(options, mode, log, &mut |_| {}).map(|(ended, _)| ended)
 }
@@ -26,7 +27,7 @@ pub fn run_for_test(
     hosts_report_progress: bool,
     stop: &Stop,
     on_failure: &mut dyn FnMut(&NewFailure),
-) -> Result<CampaignEnd, String> {
+) -> Result<CampaignEnd, Error> {
     let mode = Mode {
         stop: Some(stop),
         hosts_report_progress,
@@ -66,7 +67,7 @@ pub(super) fn run_with(
     mode: Mode<'_>,
     log: &mut dyn Write,
     on_failure: &mut dyn FnMut(&NewFailure),
-) -> Result<(CampaignEnd, Campaign), String> {
+) -> Result<(CampaignEnd, Campaign), Error> {
     let dir = match &options.out {
         // `--resume` requires an existing campaign, unless the options specify both a shard and
         // scenarios. The exception is for CI jobs, which pass `--resume` on their first attempt as
@@ -108,16 +109,15 @@ pub(super) fn run_with(
         campaign.spec.check_programs()?;
         let programs = &campaign.totals.findings.programs;
         if let Some(changes) = programs.changes(&campaign.spec.scenarios) {
-            return Err(format!(
-                "cannot resume: {changes}\n\
-                 hint: restore them, or start a new campaign with another --out"
-            ));
+            return Err(error!("cannot resume: {changes}")
+                .hint("restore them, or start a new campaign with another --out"));
         }
         campaign.remove_corpus_additions(&dir)?;
     }
     let broken = campaign
         .execute_runs(&dir.path, options, &config, &stop, log, on_failure)
-        .err();
+        .err()
+        .map(|error| error.to_string());
     let cut_short = campaign.early_end_reason(options, &stop, broken.as_deref());
     // Write the summary even after an error, so that the results so far are not lost.
     let mut ended = campaign.write_results(&dir, &config, &stop, cut_short);
@@ -128,13 +128,19 @@ pub(super) fn run_with(
         .extend(ended.results.warnings.untested.clone());
     ended.remarks.extend(finished_remark);
     if ended.results.summary.cut_short.is_none() && ended.broken.is_none() {
-        ended.remarks.extend(campaign.add_to_corpus(&dir).err());
+        ended.remarks.extend(
+            campaign
+                .add_to_corpus(&dir)
+                .err()
+                .map(|error| error.to_string()),
+        );
     }
     if !stop.is_set() && ended.broken.is_none() {
         let time = options.shrink_for;
         ended.broken = campaign
             .shrink_failures(&mut ended, &config, &stop, time, log)
-            .err();
+            .err()
+            .map(|error| error.to_string());
     }
     Ok((ended, campaign))
 }

@@ -30,20 +30,19 @@ use zabsim_format::corpus::Corpus;
 use zabsim_runner::host_files;
 use zabsim_simulator::seed_text;
 use zabsim_types::run::Verdict;
+use zabsim_types::{Error, error};
 
 /// Merges the campaigns with these directories or journals. If `out` is given, writes the result
 /// there as a campaign that can be merged again. A failed merge leaves no campaign in `out`.
 /// Also returns the warnings of the results and those about the inputs, such as damaged lines.
-pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<(Results, Vec<String>), String> {
+pub fn merge(inputs: &[PathBuf], out: Option<&Path>) -> Result<(Results, Vec<String>), Error> {
     let journals = in_canonical_order(inputs)?;
     let (resolved, mut remarks) = ResolvedConflicts::of(&journals)?;
     if let Some(out) = out
         && out.join(JOURNAL).exists()
     {
-        return Err(format!(
-            "{} already contains a campaign\nhint: choose another directory with --out",
-            out.display()
-        ));
+        return Err(error!("{} already contains a campaign", out.display())
+            .hint("choose another directory with --out"));
     }
     let Some(out) = out else {
         let merger = Merger::read(&journals, &resolved, None)?;
@@ -71,7 +70,7 @@ fn write_campaign(
     dir: &Directory,
     temporary_journal: &Path,
     remarks: &mut Vec<String>,
-) -> Result<Results, String> {
+) -> Result<Results, Error> {
     let merger = Merger::read(journals, resolved, Some(temporary_journal.into()))?;
     let campaign_dirs = || journals.iter().filter_map(|journal| journal.parent());
     let source = |saved: &str| {
@@ -90,7 +89,11 @@ fn write_campaign(
         if let Some(from) = &source(&saved) {
             let to = dir.path.join(&saved);
             copy_files(from, &to)?;
-            remarks.extend(host_files::copy_saved(from, &to).err());
+            remarks.extend(
+                host_files::copy_saved(from, &to)
+                    .err()
+                    .map(|error| error.to_string()),
+            );
         }
     }
     for campaign_dir in campaign_dirs() {
@@ -122,7 +125,7 @@ fn write_campaign(
 }
 
 /// Returns the journals sorted by content hash, so that the order of the arguments does not matter.
-fn in_canonical_order(inputs: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
+fn in_canonical_order(inputs: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
     let mut journals = Vec::new();
     for path in inputs {
         let path = match path.is_dir() {
@@ -139,12 +142,10 @@ fn in_canonical_order(inputs: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
 }
 
 /// Hashes the contents of the file at `path`.
-fn hash_file(path: &Path) -> Result<u128, String> {
+fn hash_file(path: &Path) -> Result<u128, Error> {
     let describe_error = |error| {
-        format!(
-            "cannot read {}: {error}\nhint: pass a campaign's directory or its campaign.jsonl",
-            path.display()
-        )
+        error!("cannot read {}: {error}", path.display())
+            .hint("pass a campaign's directory or its campaign.jsonl")
     };
     let mut file = File::open(path).map_err(describe_error)?;
     let (mut hash, mut bytes) = (Xxh3::new(), vec![0; 1 << 16]);
@@ -166,7 +167,7 @@ struct RunKey {
 }
 
 impl RunKey {
-    fn of(spec: Option<&Header>, run: &RunRecord) -> Result<RunKey, String> {
+    fn of(spec: Option<&Header>, run: &RunRecord) -> Result<RunKey, Error> {
         let identity = spec.and_then(|spec| spec.identity(run.scenario));
         Ok(RunKey {
             identity: identity.ok_or("the run's scenario is not in the journal's header")?,
@@ -184,7 +185,7 @@ impl ResolvedConflicts {
     ///
     /// Separate passes find the duplicate runs and then the conflicting ones, so that full lines
     /// are kept in memory only for the few conflicts.
-    fn of(journals: &[PathBuf]) -> Result<(ResolvedConflicts, Vec<String>), String> {
+    fn of(journals: &[PathBuf]) -> Result<(ResolvedConflicts, Vec<String>), Error> {
         let mut seen: BTreeMap<u64, Intervals> = BTreeMap::new();
         let mut duplicates: BTreeMap<u64, Intervals> = BTreeMap::new();
         let (mut remarks, mut runs) = (Vec::new(), 0_u64);
@@ -199,15 +200,14 @@ impl ResolvedConflicts {
             remarks.extend(extent.damaged);
             match (extent.bytes, extent.torn) {
                 (0, false) => {
-                    return Err(format!(
-                        "{name}: the journal is empty\nhint: omit it, or run that campaign again"
-                    ));
+                    return Err(error!("{name}: the journal is empty")
+                        .hint("omit it, or run that campaign again"));
                 }
                 (0, true) => {
-                    return Err(format!(
-                        "{name}: the journal is truncated within its first line\n\
-                         hint: omit it, or run that campaign again"
-                    ));
+                    return Err(
+                        error!("{name}: the journal is truncated within its first line")
+                            .hint("omit it, or run that campaign again"),
+                    );
                 }
                 (_, true) => remarks.push(format!(
                     "{name}: skipping the incomplete last line; the campaign is still running or \
@@ -219,7 +219,7 @@ impl ResolvedConflicts {
         }
         if runs == 0 {
             let reason = "the journals contain no runs to merge";
-            return Err(journal::without_runs(reason, &remarks));
+            return Err(journal::without_runs(reason, &remarks).into());
         }
         let is_duplicate = |key: RunKey| {
             duplicates
@@ -227,7 +227,7 @@ impl ResolvedConflicts {
                 .is_some_and(|seeds| seeds.has(key.seed))
         };
         let (mut hashes, mut conflicting) = (BTreeMap::new(), BTreeSet::new());
-        let for_each_duplicate = |visit: &mut dyn FnMut(RunKey, RunRecord)| -> Result<(), String> {
+        let for_each_duplicate = |visit: &mut dyn FnMut(RunKey, RunRecord)| -> Result<(), Error> {
             for path in journals.iter().filter(|_| !duplicates.is_empty()) {
                 each_run(path, |key, run| {
                     if is_duplicate(key) {
@@ -263,7 +263,7 @@ impl ResolvedConflicts {
 fn each_run(
     path: &Path,
     mut visit: impl FnMut(RunKey, RunRecord),
-) -> Result<journal::Extent, String> {
+) -> Result<journal::Extent, Error> {
     let mut spec: Option<Header> = None;
     journal::read(path, |line| {
         match line {
@@ -404,7 +404,7 @@ impl<'a> Merger<'a> {
         journals: &[PathBuf],
         resolved: &'a ResolvedConflicts,
         path: Option<PathBuf>,
-    ) -> Result<Merger<'a>, String> {
+    ) -> Result<Merger<'a>, Error> {
         let campaign_dir = path.as_deref().and_then(Path::parent);
         let mut totals = Totals::at(campaign_dir.unwrap_or(Path::new("")));
         for campaign_dir in journals.iter().filter_map(|journal| journal.parent()) {
@@ -445,7 +445,7 @@ impl<'a> Merger<'a> {
     }
 
     /// Handles one journal line. A header ends the current `section` and starts the next one.
-    fn add_line(&mut self, line: Entry, section: &mut Option<Section>) -> Result<(), String> {
+    fn add_line(&mut self, line: Entry, section: &mut Option<Section>) -> Result<(), Error> {
         match line {
             Entry::Header(spec) => {
                 self.shards.add_header(&spec);
@@ -464,14 +464,14 @@ impl<'a> Merger<'a> {
             }
             Entry::Run(run) => match section {
                 Some(section) => self.add_run(*run, section),
-                None => Err("a run precedes the journal's header".to_string()),
+                None => Err("a run precedes the journal's header".into()),
             },
         }
     }
 
     /// Counts a run and writes it to the merged journal, unless it is a duplicate. Uses the
     /// resolved result if the journals disagree about the run.
-    fn add_run(&mut self, mut run: RunRecord, section: &mut Section) -> Result<(), String> {
+    fn add_run(&mut self, mut run: RunRecord, section: &mut Section) -> Result<(), Error> {
         let key @ RunKey { identity, seed } = RunKey::of(Some(&section.spec), &run)?;
         self.shards.add_run(run.at_ms);
         if !self.seen.entry(identity).or_default().insert(seed) {
@@ -502,7 +502,7 @@ impl<'a> Merger<'a> {
     }
 
     /// Writes the section's header to the merged journal, if there is one and it lacks the header.
-    fn write_header(&mut self, section: &mut Section) -> Result<(), String> {
+    fn write_header(&mut self, section: &mut Section) -> Result<(), Error> {
         let Some(path) = self.path.as_ref().filter(|_| !section.is_header_written) else {
             return Ok(());
         };
@@ -532,9 +532,9 @@ fn directories(parent_dir: &Path) -> Vec<PathBuf> {
 
 /// Copies the regular files in the directory `from` to the directory `to`, which it creates. Skips
 /// subdirectories, and the files that `to` has. The name of a run or a scenario identifies it.
-fn copy_files(from: &Path, to: &Path) -> Result<(), String> {
+fn copy_files(from: &Path, to: &Path) -> Result<(), Error> {
     let describe_error = |error| {
-        format!(
+        error!(
             "cannot copy {} to {}: {error}",
             from.display(),
             to.display()

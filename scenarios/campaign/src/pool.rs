@@ -23,6 +23,7 @@ use zabsim_driver::Deadline;
 use zabsim_format::format::Scenario;
 use zabsim_simulator::recovery::Basis;
 use zabsim_support::clock;
+use zabsim_types::{Error, error};
 
 /// A message from a supervisor thread to [`Pool::run_all`].
 enum SupervisorEvent {
@@ -61,7 +62,7 @@ impl<'a> Pool<'a> {
         &self,
         slot: usize,
         call: impl Fn(&mut Worker) -> Outcome,
-    ) -> Result<Outcome, String> {
+    ) -> Result<Outcome, Error> {
         Worker::call_until_undisturbed(&mut self.lock(slot), &self.config, self.stop, call)
     }
 
@@ -82,8 +83,8 @@ impl<'a> Pool<'a> {
         &self,
         next: impl FnMut() -> Option<Job> + Send,
         observe: impl Fn(&mut Executed) + Sync,
-        mut consume: impl FnMut(Option<Executed>) -> Result<(), String>,
-    ) -> Result<(), String> {
+        mut consume: impl FnMut(Option<Executed>) -> Result<(), Error>,
+    ) -> Result<(), Error> {
         let next = Mutex::new(next);
         let failed = Stop::default();
         let (report, receiver) = mpsc::channel();
@@ -101,7 +102,7 @@ impl<'a> Pool<'a> {
                         false => (next.lock().unwrap_or_else(PoisonError::into_inner))(),
                     };
                     if let Err(reason) = self.supervise(slot, next, report_run) {
-                        let _ = report.send(SupervisorEvent::Fatal(reason));
+                        let _ = report.send(SupervisorEvent::Fatal(reason.to_string()));
                     }
                     // Free the memory of an idle worker's checkpoints.
                     *self.lock(slot) = None;
@@ -112,7 +113,7 @@ impl<'a> Pool<'a> {
             loop {
                 let event_result = match receiver.recv_timeout(POLL_INTERVAL) {
                     Ok(SupervisorEvent::Run(run)) => consume(Some(*run)),
-                    Ok(SupervisorEvent::Fatal(reason)) => Err(reason),
+                    Ok(SupervisorEvent::Fatal(reason)) => Err(reason).map_err(Error::from),
                     Err(RecvTimeoutError::Timeout) => consume(None),
                     Err(RecvTimeoutError::Disconnected) => return result,
                 };
@@ -131,7 +132,7 @@ impl<'a> Pool<'a> {
         slot: usize,
         mut next: impl FnMut() -> Option<Job>,
         report: impl Fn(Executed) -> bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let (config, stop) = (&self.config, self.stop);
         // A run with a warm-up or branch points gets twice the time limit, because the worker may
         // execute it twice. That happens if the run cannot use its checkpoint, or if it fails.
@@ -157,10 +158,10 @@ impl<'a> Pool<'a> {
             let call = |it: &mut Worker| it.call(&request, limit, Some(stop));
             let outcome = self.call(slot, call);
             let name = &config.scenarios[scenario].name;
-            let result = match outcome.map_err(|it| format!("{name}, seed {seed}: {it}"))? {
+            let result = match outcome.map_err(|it| error!("{name}, seed {seed}: {it}"))? {
                 Outcome::Response(Response::Run(result)) => *result,
                 Outcome::Response(other) => {
-                    return Err(format!("unexpected response from a worker: {other:?}"));
+                    return Err(error!("unexpected response from a worker: {other:?}"));
                 }
                 Outcome::TimedOut => {
                     line_without_report(job.item, started, timeout_failure(config.watchdog)).into()
@@ -184,16 +185,16 @@ pub(super) fn save(
     (seed, basis): (u64, Basis),
     dir: &Path,
     until: Deadline,
-) -> Result<Option<String>, String> {
+) -> Result<Option<String>, Error> {
     // Saving may execute the run twice, the second time to collect its stacks.
     let run_limit = pool.config.watchdog.saturating_mul(2);
     let limit = (until.left().unwrap_or(Duration::MAX)).min(run_limit);
     let late = match limit < run_limit {
-        true => "the shutdown time limit passed\nhint: save it with --resume",
-        false => "the run timed out\nhint: save it with --resume",
+        true => error!("the shutdown time limit passed").hint("save it with --resume"),
+        false => error!("the run timed out").hint("save it with --resume"),
     };
     if limit.is_zero() {
-        return Ok(Some(late.into()));
+        return Ok(Some(late.to_string()));
     }
     let request = Request::Save {
         scenario: 0,
@@ -204,16 +205,16 @@ pub(super) fn save(
     let call = |it: &mut Worker| it.call(&request, limit, None);
     match pool.call(0, call)? {
         Outcome::Response(Response::Saved(error)) => Ok(error),
-        Outcome::Response(other) => Err(format!("unexpected response from a worker: {other:?}")),
+        Outcome::Response(other) => Err(error!("unexpected response from a worker: {other:?}")),
         Outcome::Exited(exit) => Ok(Some(exit.message)),
         Outcome::TimedOut | Outcome::Stopped => {
             // The run's files are written before its stacks are collected.
             let reason = if is_saved(dir) {
-                "only its stacks are missing"
+                "only its stacks are missing".into()
             } else {
                 late
             };
-            Ok(Some(reason.into()))
+            Ok(Some(reason.to_string()))
         }
     }
 }

@@ -10,6 +10,7 @@ use zabsim_driver::{Symptoms, outputs};
 use zabsim_simulator::account::CoveredBugs;
 use zabsim_simulator::guide::Strategy;
 use zabsim_simulator::seed_text;
+use zabsim_types::Error;
 use zabsim_types::behavior::Behavior;
 use zabsim_types::cause::Cause;
 use zabsim_types::circumstances::Circumstances;
@@ -222,7 +223,7 @@ impl Derived {
     }
 
     /// Writes the scenario into the campaign's directory.
-    pub(super) fn write(self, campaign_dir: &Path, toml: &str) -> Result<(), String> {
+    pub(super) fn write(self, campaign_dir: &Path, toml: &str) -> Result<(), Error> {
         // The write reports a missing directory.
         let _ = std::fs::create_dir(campaign_dir.join(DERIVED));
         outputs::write_if_missing(&campaign_dir.join(self.file()), toml)

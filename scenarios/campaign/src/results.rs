@@ -17,6 +17,7 @@ use zabsim_types::campaign::Summary;
 use zabsim_types::insights::{FailureCause, Insights, OtherFailure, PropertyCounts};
 use zabsim_types::run::Verdict;
 use zabsim_types::visible::{shown, visible_json};
+use zabsim_types::{Error, error};
 
 /// Everything that a campaign or a merge has found.
 #[derive(Clone, Debug)]
@@ -61,7 +62,7 @@ pub struct Warnings {
 
 impl Warnings {
     /// Reads the warnings that were written with the summary in `dir`.
-    pub fn read(dir: &Path) -> Result<Warnings, String> {
+    pub fn read(dir: &Path) -> Result<Warnings, Error> {
         read_table(dir, WARNINGS)
     }
 
@@ -73,7 +74,7 @@ impl Warnings {
 }
 
 /// Reads the insights that were written with the summary in `dir`.
-pub fn read_insights(dir: &Path) -> Result<Insights, String> {
+pub fn read_insights(dir: &Path) -> Result<Insights, Error> {
     Ok(Insights {
         coverage: read_table(dir, COVERAGE)?,
         ..read_table(dir, INSIGHTS)?
@@ -108,11 +109,11 @@ pub fn read_after(dir: &Path) -> Vec<String> {
 }
 
 /// Reads the `summary.json` of any release.
-pub(super) fn read_summary(file: &Path) -> Result<(Summary, SummaryAdditions), String> {
+pub(super) fn read_summary(file: &Path) -> Result<(Summary, SummaryAdditions), Error> {
     /// A summary needs some kilobytes for each failure.
     const BYTES_MAX: u64 = 64 << 20;
     let text = read_bounded(file, BYTES_MAX, "campaign summary")?;
-    let invalid = |error| format!("invalid campaign summary: {error}");
+    let invalid = |error| error!("invalid campaign summary: {error}");
     Ok((
         serde_json::from_str(&text).map_err(invalid)?,
         serde_json::from_str(&text).map_err(invalid)?,
@@ -190,7 +191,7 @@ impl Results {
     }
 
     /// Writes the files in `dir`, each atomically. `summary.txt` ends with `notes` and the warnings.
-    pub(super) fn write(&self, dir: &Path, notes: &str) -> Result<(), String> {
+    pub(super) fn write(&self, dir: &Path, notes: &str) -> Result<(), Error> {
         let Results {
             summary,
             insights,
@@ -267,7 +268,7 @@ pub fn shown_summary(summary: &Summary, insights: &Insights) -> Summary {
 }
 
 /// Renders a campaign's results as JUnit XML.
-fn render_junit(summary: &Summary, insights: &Insights) -> Result<String, String> {
+fn render_junit(summary: &Summary, insights: &Insights) -> Result<String, Error> {
     let mut shown = shown_summary(summary, insights);
     for failure in &mut shown.failures {
         let cause = insights.cause_of(failure).1;

@@ -11,6 +11,7 @@ use super::{Campaign, CampaignOptions, CampaignScenario, corpus_snapshot};
 use std::path::Path;
 use zabsim_format::corpus::Corpus;
 use zabsim_support::clock;
+use zabsim_types::{Error, error};
 
 /// Returns the scenarios of the campaign in `dir`, or none if its journal cannot be read.
 pub fn stored_scenarios(dir: &Path) -> Vec<CampaignScenario> {
@@ -20,7 +21,7 @@ pub fn stored_scenarios(dir: &Path) -> Vec<CampaignScenario> {
         if let Entry::Header(spec) = line {
             scenarios = spec.scenarios;
         }
-        Err(String::new())
+        Err(String::new().into())
     });
     scenarios
 }
@@ -30,7 +31,7 @@ impl Campaign {
     pub(super) fn resume(
         options: &CampaignOptions,
         dir: &Directory,
-    ) -> Result<(Campaign, Vec<String>), String> {
+    ) -> Result<(Campaign, Vec<String>), Error> {
         let path = &dir.journal();
         let mut read = JournalState {
             totals: Totals::at(&dir.path),
@@ -44,12 +45,12 @@ impl Campaign {
             last_ms,
         } = read
         else {
-            return Err(format!(
+            return Err(error!(
                 "{}: the journal has no header, because the campaign was killed before it \
-                 started\n\
-                 hint: delete the file and start the campaign again",
+                 started",
                 path.display()
-            ));
+            )
+            .hint("delete the file and start the campaign again"));
         };
         let requested = Header::new(
             options.scenarios.clone().unwrap_or(spec.scenarios.clone()),
@@ -58,39 +59,41 @@ impl Campaign {
             options.recheck_per_mille.unwrap_or(spec.recheck_per_mille),
         );
         if let Some(difference) = spec.difference(&requested) {
-            return Err(format!(
-                "{}: cannot resume: {difference}\n\
-                 hint: use the original options and build, or start a new campaign with another \
+            return Err(
+                error!("{}: cannot resume: {difference}", path.display()).hint(
+                    "use the original options and build, or start a new campaign with another \
                  --out",
-                path.display()
-            ));
+                ),
+            );
         }
         let corpus = match (&spec.corpus, &options.corpus) {
             (None, None) => None,
             (None, Some(_)) => {
-                return Err(format!(
-                    "{}: cannot resume: the campaign has no corpus\nhint: omit --corpus",
+                return Err(error!(
+                    "{}: cannot resume: the campaign has no corpus",
                     path.display()
-                ));
+                )
+                .hint("omit --corpus"));
             }
             (Some(stored), Some(other)) if !is_same_path(&stored.dir, other) => {
-                return Err(format!(
-                    "{}: cannot resume: its corpus is {}, not {}\nhint: omit --corpus",
+                return Err(error!(
+                    "{}: cannot resume: its corpus is {}, not {}",
                     path.display(),
                     stored.dir.display(),
                     other.display()
-                ));
+                )
+                .hint("omit --corpus"));
             }
             (Some(stored), _) => {
                 let corpus = Corpus::read(&corpus_snapshot(&dir.path, &stored.hash))?;
                 if corpus.hash() != stored.hash {
-                    return Err(format!(
-                        "{}: the corpus snapshot was modified: its hash is {}, expected {}\n\
-                         hint: restore the snapshot, or start a new campaign",
+                    return Err(error!(
+                        "{}: the corpus snapshot was modified: its hash is {}, expected {}",
                         corpus.dir().display(),
                         corpus.hash(),
                         stored.hash
-                    ));
+                    )
+                    .hint("restore the snapshot, or start a new campaign"));
                 }
                 Some(corpus)
             }
@@ -137,7 +140,7 @@ struct JournalState {
 }
 
 impl JournalState {
-    fn add_line(&mut self, line: Entry) -> Result<(), String> {
+    fn add_line(&mut self, line: Entry) -> Result<(), Error> {
         match (line, &self.header) {
             (Entry::Header(spec), None) => {
                 let header_index = self.totals.begin(&spec);
@@ -145,11 +148,9 @@ impl JournalState {
                 self.header = Some((*spec, items, header_index));
                 Ok(())
             }
-            (Entry::Header(_), Some(_)) => Err(
-                "cannot resume a merged campaign\nhint: resume its shards, then merge them again"
-                    .to_string(),
-            ),
-            (Entry::Run(_), None) => Err("a run precedes the journal's header".to_string()),
+            (Entry::Header(_), Some(_)) => Err(error!("cannot resume a merged campaign")
+                .hint("resume its shards, then merge them again")),
+            (Entry::Run(_), None) => Err("a run precedes the journal's header".into()),
             (Entry::Run(run), Some((_, items, header_index))) => {
                 let item = Item {
                     scenario: run.scenario,
@@ -158,7 +159,7 @@ impl JournalState {
                 let number = items.number(item);
                 let number = number.ok_or("the run does not belong to this campaign")?;
                 if !self.done.insert(number) {
-                    return Err("duplicate run".to_string());
+                    return Err("duplicate run".into());
                 }
                 self.last_ms = self.last_ms.max(run.at_ms);
                 self.totals.add(header_index, &run)
@@ -187,16 +188,19 @@ mod tests {
         assert!(
             journal(&[1, 1])
                 .expect_err("seed 1 appears twice")
+                .to_string()
                 .contains("duplicate run")
         );
         assert!(
             journal(&[2])
                 .expect_err("seed 2 belongs to the other shard")
+                .to_string()
                 .contains("does not belong")
         );
         assert!(
             journal(&[7])
                 .expect_err("seed 7 is out of range")
+                .to_string()
                 .contains("does not belong")
         );
     }

@@ -4,6 +4,7 @@
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::str::FromStr;
+use zabsim_types::{Error, error};
 
 /// A campaign's inclusive range of seeds, before sharding.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -48,14 +49,12 @@ impl std::fmt::Display for Shard {
 }
 
 impl FromStr for Shard {
-    type Err = String;
+    type Err = Error;
 
-    fn from_str(text: &str) -> Result<Shard, String> {
+    fn from_str(text: &str) -> Result<Shard, Error> {
         let invalid = || {
-            format!(
-                "invalid shard \"{text}\"\n\
-                 hint: use INDEX/COUNT, as in 2/4 for the second of four shards"
-            )
+            error!("invalid shard \"{text}\"")
+                .hint("use INDEX/COUNT, as in 2/4 for the second of four shards")
         };
         let (index, of) = text.split_once('/').ok_or_else(invalid)?;
         let (index, of) = (index.parse().ok(), of.parse().ok());

@@ -128,7 +128,7 @@ impl<'a> ShrinkRuns<'a> {
             // the candidate.
             Ok(_) => Attempt::NoRun,
             Err(reason) => {
-                let _ = self.worker_error.set(reason);
+                let _ = self.worker_error.set(reason.to_string());
                 Attempt::NoRun
             }
         }

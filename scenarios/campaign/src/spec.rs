@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use zabsim_format::format::Scenario;
+use zabsim_types::{Error, error};
 
 /// Identifies a campaign's corpus as it was when the campaign started.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -25,7 +26,7 @@ pub struct CampaignScenario {
 }
 
 /// Parses a campaign's scenario for its runs. These are not tied to the values of its variables.
-pub fn parse_scenario(stored: &CampaignScenario) -> Result<Scenario, String> {
+pub fn parse_scenario(stored: &CampaignScenario) -> Result<Scenario, Error> {
     let mut scenario = parse_pinned(stored)?;
     scenario
         .variables
@@ -35,8 +36,8 @@ pub fn parse_scenario(stored: &CampaignScenario) -> Result<Scenario, String> {
 }
 
 /// Parses a campaign's scenario with the checksums of its variables.
-pub(super) fn parse_pinned(stored: &CampaignScenario) -> Result<Scenario, String> {
-    Scenario::parse_saved(&stored.location(), &stored.toml).map_err(|error| error.to_string())
+pub(super) fn parse_pinned(stored: &CampaignScenario) -> Result<Scenario, Error> {
+    Scenario::parse_saved(&stored.location(), &stored.toml).map_err(|error| error!("{error}"))
 }
 
 impl CampaignScenario {

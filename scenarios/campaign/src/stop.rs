@@ -8,6 +8,7 @@
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use zabsim_types::{Error, error};
 
 /// The signals that request a shutdown.
 #[cfg(unix)]
@@ -52,7 +53,7 @@ impl Stop {
 
     /// Installs signal handlers and returns the flag that they set.
     #[cfg(unix)]
-    pub fn on_signals() -> Result<Stop, String> {
+    pub fn on_signals() -> Result<Stop, Error> {
         use signal_hook::iterator::Signals;
         use std::time::{Duration, Instant};
         use zabsim_support::clock;
@@ -63,7 +64,7 @@ impl Stop {
         let stop = Stop::default();
         let flag = stop.clone();
         let mut signals = Signals::new(SIGNALS.into_iter().filter(|signal| !is_ignored(*signal)))
-            .map_err(|error| format!("cannot install signal handlers: {error}"))?;
+            .map_err(|error| error!("cannot install signal handlers: {error}"))?;
         std::thread::spawn(move || {
             let mut first: Option<Instant> = None;
             for signal in signals.forever() {
@@ -84,16 +85,14 @@ impl Stop {
     /// Installs signal handlers and returns the flag that they set. Windows cannot deliver signals
     /// to a thread, so a second signal always exits immediately.
     #[cfg(not(unix))]
-    pub(crate) fn on_signals() -> Result<Stop, String> {
+    pub(crate) fn on_signals() -> Result<Stop, Error> {
         use signal_hook::flag;
 
         let stop = Stop::default();
         for signal in SIGNALS {
             flag::register_conditional_shutdown(signal, 128 + signal, stop.flag.clone())
                 .and_then(|_| flag::register(signal, stop.flag.clone()))
-                .map_err(|error| {
-                    format!("cannot install a handler for signal {signal}: {error}")
-                })?;
+                .map_err(|error| error!("cannot install a handler for signal {signal}: {error}"))?;
         }
         Ok(stop)
     }
@@ -120,10 +119,10 @@ fn child_survives(signal: i32) -> bool {
 
 /// Makes a worker ignore the shutdown signals. A signal to a whole group of processes is meant for
 /// the supervisor, which lets its workers finish their runs.
-pub(super) fn ignore_shutdown_signals() -> Result<(), String> {
+pub(super) fn ignore_shutdown_signals() -> Result<(), Error> {
     for signal in SIGNALS {
         signal_hook::flag::register(signal, Arc::default())
-            .map_err(|error| format!("cannot install a handler for signal {signal}: {error}"))?;
+            .map_err(|error| error!("cannot install a handler for signal {signal}: {error}"))?;
     }
     Ok(())
 }

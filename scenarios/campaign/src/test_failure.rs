@@ -6,6 +6,7 @@ use std::time::Duration;
 use zabsim_format::format::Scenario;
 use zabsim_runner::run::{Finished, RunSettings, run_as};
 use zabsim_simulator::{Program, ProgramContext};
+use zabsim_types::{Error, error};
 
 /// A failure to inject for one seed, written as `KIND@SEED`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -49,12 +50,12 @@ const KINDS: &[(&str, Kind)] = &[
 ];
 
 impl FromStr for TestFailure {
-    type Err = String;
+    type Err = Error;
 
-    fn from_str(text: &str) -> Result<TestFailure, String> {
+    fn from_str(text: &str) -> Result<TestFailure, Error> {
         let (kind, seed) = text.split_once('@').ok_or("KIND@SEED")?;
         let known = KINDS.iter().find(|(name, _)| *name == kind);
-        let (_, kind) = known.ok_or_else(|| format!("unknown worker failure `{kind}`"))?;
+        let (_, kind) = known.ok_or_else(|| error!("unknown worker failure `{kind}`"))?;
         let seed = zabsim_simulator::parse_seed(seed)?;
         Ok(TestFailure { kind: *kind, seed })
     }

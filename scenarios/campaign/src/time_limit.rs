@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Instant;
 use zabsim_reports::typed;
+use zabsim_types::Error;
 
 /// The longest overtime, in milliseconds. The pool adds its own grace period of a few seconds.
 const OVERTIME_MS_MAX: u64 = 5 * 60_000;
@@ -37,7 +38,7 @@ impl Campaign {
         abandoned: &BTreeMap<Item, Instant>,
         guide: &Guide,
         dir: &Path,
-    ) -> Result<Option<String>, String> {
+    ) -> Result<Option<String>, Error> {
         let mut text = match abandoned.len() {
             0 => return Ok(None),
             1 => "abandoned 1 run at the time limit, and only --resume repeats it:".to_string(),

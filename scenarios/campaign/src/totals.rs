@@ -25,6 +25,7 @@ use zabsim_types::campaign::{
     CAMPAIGN_SCHEMA, SLOWEST_KEPT, ScenarioSummary, SlowRun, Spread, Summary,
 };
 use zabsim_types::insights::Insights;
+use zabsim_types::{Error, error};
 
 /// Two coverage marks that one run reached, sorted by name. A single mark is paired with itself.
 type MarkPair = (Arc<str>, Arc<str>);
@@ -138,11 +139,11 @@ impl Totals {
     }
 
     /// Adds a run. Fails if it refers to a scenario or mark that the header lacks.
-    pub fn add(&mut self, header_index: &HeaderIndex, line: &RunRecord) -> Result<(), String> {
+    pub fn add(&mut self, header_index: &HeaderIndex, line: &RunRecord) -> Result<(), Error> {
         let scenario = header_index
             .scenarios
             .get(line.scenario)
-            .ok_or_else(|| format!("scenario {} is not in the journal's header", line.scenario))?;
+            .ok_or_else(|| error!("scenario {} is not in the journal's header", line.scenario))?;
         // Only a plain run can be reproduced if it passes.
         let is_plain = line.derived.is_none();
         self.add_marks(header_index, line, is_plain)?;
@@ -266,12 +267,11 @@ impl Totals {
         header_index: &HeaderIndex,
         line: &RunRecord,
         is_plain: bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let mut reached = Vec::with_capacity(line.marks.len());
         for (index, count) in &line.marks {
             let mark = header_index.marks.get(usize::from(*index));
-            let mark =
-                mark.ok_or_else(|| format!("mark {index} is not in the journal's header"))?;
+            let mark = mark.ok_or_else(|| error!("mark {index} is not in the journal's header"))?;
             reached.push((mark, *count));
         }
         for (mark, count) in &reached {

@@ -19,9 +19,9 @@ use zabsim_format::format::duration_text;
 use zabsim_runner::run::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_runner::version::COMMIT;
 use zabsim_support::clock;
-use zabsim_types::Time;
 use zabsim_types::cause::Cause;
 use zabsim_types::run::Verdict;
+use zabsim_types::{Error, Time, error};
 
 /// The interval at which a supervisor thread polls for a stop request. The caller of
 /// `Pool::run_all` receives a tick at the same interval.
@@ -149,7 +149,7 @@ impl Worker {
         config: &WorkerConfig,
         stop: &Stop,
         call: impl Fn(&mut Worker) -> Outcome,
-    ) -> Result<Outcome, String> {
+    ) -> Result<Outcome, Error> {
         let mut problem = String::new();
         for attempt in 0..ATTEMPTS {
             thread::sleep(POLL_INTERVAL * attempt * attempt);
@@ -175,14 +175,14 @@ impl Worker {
                 }
             }
         }
-        Err(format!(
+        Err(error!(
             "a problem of this machine stopped a run {ATTEMPTS} times: {problem}"
         ))
     }
 
     /// Starts a worker, retrying with exponential backoff so that a temporary shortage of processes
     /// or memory does not end the campaign.
-    fn spawn_with_retry(config: &WorkerConfig, stop: &Stop) -> Result<Worker, String> {
+    fn spawn_with_retry(config: &WorkerConfig, stop: &Stop) -> Result<Worker, Error> {
         let mut wait = POLL_INTERVAL;
         loop {
             match Worker::spawn(config) {
@@ -194,8 +194,8 @@ impl Worker {
     }
 
     /// Starts a worker, sends it the scenarios and the corpus, and waits until it is ready.
-    fn spawn(config: &WorkerConfig) -> Result<Worker, String> {
-        let describe_error = |error| format!("cannot start a worker: {error}");
+    fn spawn(config: &WorkerConfig) -> Result<Worker, Error> {
+        let describe_error = |error| error!("cannot start a worker: {error}");
         let mut command = Command::new(executable().map_err(describe_error)?);
         command.arg("worker");
         command.args(["--memory-mib", &config.memory_mib.to_string()]);
@@ -265,21 +265,21 @@ impl Worker {
 
     /// Waits for the worker to start and verifies its build. A failure here is an error of the
     /// campaign, not a result for a seed.
-    fn handshake(&mut self) -> Result<(), String> {
+    fn handshake(&mut self) -> Result<(), Error> {
         match self.call(&Request::Begin, STARTUP_TIMEOUT, None) {
             Outcome::Response(Response::Ready(commit)) if commit == COMMIT => Ok(()),
-            Outcome::Response(Response::Ready(commit)) => Err(format!(
+            Outcome::Response(Response::Ready(commit)) => Err(error!(
                 "the zabsim executable was replaced during the campaign: its commit is {commit}, \
-                 expected {COMMIT}\n\
-                 hint: restore the original build, then pass --resume"
-            )),
+                 expected {COMMIT}"
+            )
+            .hint("restore the original build, then pass --resume")),
             Outcome::Exited(WorkerFailure { message, .. })
             | Outcome::Response(Response::Disturbed(message)) => {
-                Err(format!("cannot start a worker: {message}"))
+                Err(error!("cannot start a worker: {message}"))
             }
             _ => {
                 self.kill();
-                Err("cannot start a worker: it does not respond".to_string())
+                Err("cannot start a worker: it does not respond".into())
             }
         }
     }

@@ -7,6 +7,7 @@ use crate::running_server::RunningServers;
 use crate::{Context, Result, Translation, manifests, scenario};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use zabsim_types::error;
 
 /// The inputs of a translation in addition to its files.
 #[derive(Clone, Copy)]
@@ -42,12 +43,13 @@ pub fn translate_with_references(
         manifests::translate([files, next], namespace, inputs)?
     } else if namespace.is_some() {
         return Err(Node::at(&files[0], 0).error(
-            "`namespace` needs Kubernetes manifests, but this is a Compose file\nhint: remove the key",
+            error!("`namespace` needs Kubernetes manifests, but this is a Compose file")
+                .hint("remove the key"),
         ));
     } else if !next.is_empty() {
         return Err(Node::at(&files[0], 0).error(
-            "`upgrade` needs Kubernetes manifests, but this is a Compose file\n\
-             hint: give each service `upgrade` under `x-zabsim`",
+            error!("`upgrade` needs Kubernetes manifests, but this is a Compose file")
+                .hint("give each service `upgrade` under `x-zabsim`"),
         ));
     } else {
         let project = Project::load(files, inputs)?;

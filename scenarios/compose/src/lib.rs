@@ -45,7 +45,7 @@ pub use zookeeper::settings::parse_number;
 /// whether a path exists, and whether it is a file or a directory.
 pub trait Context {
     /// Reads a text file within a size limit, and decodes a byte order mark and UTF-16.
-    fn read(&self, path: &Path) -> Result<String, String>;
+    fn read(&self, path: &Path) -> Result<String, zabsim_types::Error>;
     /// Returns a variable of the user's environment, or `None` if it is not set.
     fn variable(&self, name: &str) -> Option<String>;
     /// Describes an image, or returns `None` if it is unavailable. Called at most once per image.
@@ -86,8 +86,8 @@ pub struct Error {
     pub file: String,
     /// The line, counted from 1, or 0 for the whole file.
     pub line: usize,
-    /// The problem, optionally followed by a line that starts with `hint:`.
-    pub message: String,
+    /// The problem.
+    pub message: zabsim_types::Error,
 }
 
 impl fmt::Display for Error {
@@ -114,7 +114,7 @@ fn all_or_errors<T>(results: impl IntoIterator<Item = Result<T>>) -> Result<Vec<
         }
     }
     let joined = errors.into_iter().reduce(|mut first, other| {
-        first.message += &format!("\nerror: {other}");
+        first.message = zabsim_types::error!("{}\nerror: {other}", first.message);
         first
     });
     joined.map_or(Ok(values), Err)

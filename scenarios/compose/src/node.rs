@@ -5,6 +5,7 @@ use crate::{Error, Result};
 use indexmap::IndexMap;
 use std::path::Path;
 use std::rc::Rc;
+use zabsim_types::error;
 
 #[derive(Clone, Default)]
 pub struct Node {
@@ -102,7 +103,7 @@ impl Node {
         }
     }
 
-    pub fn error(&self, message: impl Into<String>) -> Error {
+    pub fn error(&self, message: impl Into<zabsim_types::Error>) -> Error {
         Error {
             file: self.file.to_string(),
             line: self.line,
@@ -111,10 +112,7 @@ impl Node {
     }
 
     pub fn expected(&self, what: &str) -> Error {
-        self.error(format!(
-            "invalid value in `{}`\nhint: specify {what}",
-            self.key
-        ))
+        self.error(error!("invalid value in `{}`", self.key).hint(format!("specify {what}")))
     }
 
     pub fn unsupported(&self, hint: &str) -> Error {
@@ -122,10 +120,7 @@ impl Node {
             .as_str()
             .map(|it| format!(": {it}"))
             .unwrap_or_default();
-        self.error(format!(
-            "`{}{value}` is not supported\nhint: {hint}",
-            self.key
-        ))
+        self.error(error!("`{}{value}` is not supported", self.key).hint(hint))
     }
 
     pub fn is_null(&self) -> bool {

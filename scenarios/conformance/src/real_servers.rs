@@ -20,8 +20,8 @@ use zabsim_model::conformance::{
 use zabsim_support::clock;
 use zabsim_support::servers;
 use zabsim_types::{
-    Acl, ClientFrame, ConnectRequest, CreateMode, ErrorCode, Op, OpResult, Reply, ServerFrame,
-    ServerId, SessionId, Time, Xid, ZPath, Zxid,
+    Acl, ClientFrame, ConnectRequest, CreateMode, Error, ErrorCode, Op, OpResult, Reply,
+    ServerFrame, ServerId, SessionId, Time, Xid, ZPath, Zxid, error,
 };
 
 /// The number of attempts to reproduce the outcome of a race. It is low because each attempt takes
@@ -115,10 +115,7 @@ impl RealServers {
     ///
     /// # Errors
     /// Fails if no server is serving, or if the servers have nodes.
-    pub fn at(
-        addresses: Vec<String>,
-        reset_command: Option<String>,
-    ) -> Result<RealServers, String> {
+    pub fn at(addresses: Vec<String>, reset_command: Option<String>) -> Result<RealServers, Error> {
         let up = servers::addresses(&addresses)?;
         if reset_command.is_none() {
             servers::first_up(&up, &|| false)?;
@@ -130,7 +127,7 @@ impl RealServers {
         let mut admin = AdminSession::new(&servers, 0)?;
         let nodes = admin.children(&ZPath::from("/"))?;
         if let Some(node) = nodes.first() {
-            return Err(servers::not_empty_error(node));
+            return Err(servers::not_empty_error(node).into());
         }
         let has_event_zxids = admin.events_have_zxids()?;
         admin.close()?;
@@ -142,7 +139,7 @@ impl RealServers {
     ///
     /// # Errors
     /// Fails if the servers are unreachable or deny the deletion.
-    pub fn leave(self) -> Result<(), String> {
+    pub fn leave(self) -> Result<(), Error> {
         let mut admin = AdminSession::new(&self, 0)?;
         admin.clear_tree()?;
         admin.close()
@@ -165,15 +162,15 @@ impl RealServers {
     }
 
     /// Runs the reset command, if there is one.
-    fn run_reset_command(&self) -> Result<(), String> {
+    fn run_reset_command(&self) -> Result<(), Error> {
         let Some(reset_command) = &self.reset_command else {
             return Ok(());
         };
         let exit_status = Command::new("sh").args(["-c", reset_command]).status();
         match exit_status {
             Ok(exit_status) if exit_status.success() => Ok(()),
-            Ok(exit_status) => Err(format!("`{reset_command}` failed: {exit_status}")),
-            Err(error) => Err(format!("cannot run `{reset_command}`: {error}")),
+            Ok(exit_status) => Err(error!("`{reset_command}` failed: {exit_status}")),
+            Err(error) => Err(error!("cannot run `{reset_command}`: {error}")),
         }
     }
 
@@ -182,7 +179,7 @@ impl RealServers {
     ///
     /// # Errors
     /// Fails if the servers cannot be emptied or reset.
-    pub fn play(&self, case: &Case) -> Result<OnServers, String> {
+    pub fn play(&self, case: &Case) -> Result<OnServers, Error> {
         if case.standalone_only && self.addresses.len() > 1 {
             return Ok(OnServers::LeftOut("requires a standalone server"));
         }
@@ -263,7 +260,7 @@ impl RealServers {
 pub fn first_node(
     servers: &[SocketAddr],
     is_over: &dyn Fn() -> bool,
-) -> Result<Option<String>, String> {
+) -> Result<Option<String>, Error> {
     let up = servers::first_up(servers, is_over)?;
     let servers = RealServers::new(vec![servers[up].to_string()], None);
     let mut admin = AdminSession::new(&servers, 0)?;
@@ -315,7 +312,7 @@ struct AdminSession<'a> {
 
 impl AdminSession<'_> {
     /// Opens a session on the server at `index`, retrying until it is serving.
-    fn new(servers: &RealServers, index: usize) -> Result<AdminSession<'_>, String> {
+    fn new(servers: &RealServers, index: usize) -> Result<AdminSession<'_>, Error> {
         let began = clock::now();
         let connect = ConnectRequest {
             last_zxid_seen: Zxid::ZERO,
@@ -344,14 +341,14 @@ impl AdminSession<'_> {
             "" => String::new(),
             case => format!("; the last replayed case was {case}"),
         };
-        Err(format!(
+        Err(error!(
             "{} did not accept a session within {TIMEOUT:?}{after}",
             servers.addresses[index]
         ))
     }
 
     /// Sends a request and waits for its result. Fails if the connection closes.
-    fn call(&mut self, op: Op) -> Result<OpResult, String> {
+    fn call(&mut self, op: Op) -> Result<OpResult, Error> {
         self.xid += 1;
         let xid = Xid(self.xid);
         self.socket.send(ClientFrame::Request { xid, op });
@@ -367,7 +364,7 @@ impl AdminSession<'_> {
     }
 
     /// Deletes a watched node and returns whether the notification includes a zxid.
-    fn events_have_zxids(&mut self) -> Result<bool, String> {
+    fn events_have_zxids(&mut self) -> Result<bool, Error> {
         let path = ZPath::from("/zabsim-conform");
         let (version, watch) = (-1, true);
         let create = Op::Create {
@@ -386,9 +383,7 @@ impl AdminSession<'_> {
             },
         ] {
             let done = self.call(op)?;
-            done.map_err(|error| {
-                format!("cannot create {path}: {error}\nhint: {SUPER_USER_HINT}")
-            })?;
+            done.map_err(|error| error!("cannot create {path}: {error}").hint(SUPER_USER_HINT))?;
         }
         self.xid += 1;
         let (xid, op) = (Xid(self.xid), Op::Delete { path, version });
@@ -399,14 +394,14 @@ impl AdminSession<'_> {
                 self.socket.wait();
                 Ok(zxid.is_some())
             }
-            other => Err(format!(
+            other => Err(error!(
                 "expected a watch event for a deleted node, got {other:?}"
             )),
         }
     }
 
     /// Returns the children of `path`, excluding `/zookeeper`.
-    fn children(&mut self, path: &ZPath) -> Result<Vec<String>, String> {
+    fn children(&mut self, path: &ZPath) -> Result<Vec<String>, Error> {
         let get = Op::GetChildren {
             path: path.clone(),
             watch: false,
@@ -419,14 +414,12 @@ impl AdminSession<'_> {
                 Ok(names.filter(|name| !is_system_node(name)).collect())
             }
             Ok(_) | Err(ErrorCode::NoNode) => Ok(Vec::new()),
-            Err(error) => Err(format!(
-                "cannot read {path}: {error}\nhint: {SUPER_USER_HINT}"
-            )),
+            Err(error) => Err(error!("cannot read {path}: {error}").hint(SUPER_USER_HINT)),
         }
     }
 
     /// Deletes all quotas and all nodes outside `/zookeeper`.
-    fn clear_tree(&mut self) -> Result<(), String> {
+    fn clear_tree(&mut self) -> Result<(), Error> {
         let mut nodes = vec![ZPath::from("/zookeeper/quota"), ZPath::from("/")];
         let kept = nodes.len();
         let mut at = 0;
@@ -447,9 +440,7 @@ impl AdminSession<'_> {
                 // An ephemeral node or a container may already be gone.
                 Ok(_) | Err(ErrorCode::NoNode) => {}
                 Err(error) => {
-                    return Err(format!(
-                        "cannot delete {path}: {error}\nhint: {SUPER_USER_HINT}"
-                    ));
+                    return Err(error!("cannot delete {path}: {error}").hint(SUPER_USER_HINT));
                 }
             }
         }
@@ -457,7 +448,7 @@ impl AdminSession<'_> {
     }
 
     /// Closes the session, so that its expiry does not affect a later case.
-    fn close(mut self) -> Result<(), String> {
+    fn close(mut self) -> Result<(), Error> {
         self.call(Op::CloseSession).map(drop)
     }
 }

@@ -26,6 +26,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use zabsim_driver::outputs;
 use zabsim_simulator::Stream;
 use zabsim_support::streams;
+use zabsim_types::{Error, error};
 
 /// The number of seeds per 1,000 that generate a scenario from scratch.
 const FROM_SCRATCH_PER_MILLE: u32 = 500;
@@ -50,9 +51,9 @@ struct Entry {
 
 impl Corpus {
     /// Reads the `.toml` files in `dir` and ignores all other files.
-    pub fn read(dir: &Path) -> Result<Corpus, String> {
+    pub fn read(dir: &Path) -> Result<Corpus, Error> {
         let name = dir.display();
-        let describe_error = |error| format!("{name}: cannot read the corpus: {error}");
+        let describe_error = |error| error!("{name}: cannot read the corpus: {error}");
         let mut files: Vec<PathBuf> = Vec::new();
         for entry in fs::read_dir(dir).map_err(describe_error)? {
             let path = entry.map_err(describe_error)?.path();
@@ -69,7 +70,7 @@ impl Corpus {
     }
 
     /// Like [`Corpus::read`], but returns an empty corpus if `dir` does not exist.
-    pub fn read_or_begin(dir: &Path) -> Result<Corpus, String> {
+    pub fn read_or_begin(dir: &Path) -> Result<Corpus, Error> {
         match dir.exists() {
             true => Corpus::read(dir),
             false => Ok(Corpus {
@@ -81,11 +82,11 @@ impl Corpus {
 
     /// Creates the directory and verifies that it is writable, so that a long campaign does not
     /// fail only at its end.
-    pub fn may_grow(&self) -> Result<(), String> {
+    pub fn may_grow(&self) -> Result<(), Error> {
         create_directory(&self.dir)?;
         let probe = outputs::temporary_path(&self.dir.join("may-grow"));
         let written = fs::write(&probe, "").and_then(|()| fs::remove_file(&probe));
-        written.map_err(|error| format!("cannot write into {}: {error}", self.dir.display()))
+        written.map_err(|error| error!("cannot write into {}: {error}", self.dir.display()))
     }
 
     /// Returns the directory of the corpus.
@@ -115,7 +116,7 @@ impl Corpus {
     }
 
     /// Copies the corpus to `dir` as a snapshot, and returns the copy.
-    pub fn freeze(&self, dir: &Path) -> Result<Corpus, String> {
+    pub fn freeze(&self, dir: &Path) -> Result<Corpus, Error> {
         create_directory(dir)?;
         for entry in &self.entries {
             outputs::write_if_missing(&dir.join(&entry.name), &entry.text)?;
@@ -127,7 +128,7 @@ impl Corpus {
     }
 
     /// Copies the entries that were generated with one of `seeds` to the corpus in `dir`.
-    pub fn copy_entries(&self, dir: &Path, seeds: &BTreeSet<u64>) -> Result<(), String> {
+    pub fn copy_entries(&self, dir: &Path, seeds: &BTreeSet<u64>) -> Result<(), Error> {
         for entry in &self.entries {
             if entry
                 .scenario
@@ -167,14 +168,14 @@ impl Scenario {
 impl Entry {
     /// Reads an entry. Fails if its text does not match the hash in its name, or if it has random
     /// parts.
-    fn read(file: &Path) -> Result<Entry, String> {
+    fn read(file: &Path) -> Result<Entry, Error> {
         let name = file
             .file_name()
             .map(|name| name.to_string_lossy().to_string());
         let name = name.unwrap_or_default();
         let shown = file.display();
         let mut text = read_bounded(file, BYTES_MAX, "scenario")
-            .map_err(|reason| format!("{shown}: {reason}"))?;
+            .map_err(|reason| error!("{shown}: {reason}"))?;
         let mut is_intact = entry_file_name(&text) == name;
         if !is_intact && let Ok(scenario) = Scenario::parse_saved(&name, &text) {
             // The file uses current keys, or an editor has changed its whitespace or line endings.
@@ -185,15 +186,15 @@ impl Entry {
             text = scenario.to_toml();
         }
         if !is_intact {
-            return Err(format!(
-                "{shown}: not a corpus entry, or damaged: its hash differs from its name\n\
-                 hint: restore the file or remove it from the corpus"
-            ));
+            return Err(error!(
+                "{shown}: not a corpus entry, or damaged: its hash differs from its name"
+            )
+            .hint("restore the file or remove it from the corpus"));
         }
         let scenario =
             Scenario::parse_saved(&shown.to_string(), &text).map_err(|error| error.to_string())?;
         if scenario.generate_all || scenario.random.is_some() {
-            return Err(format!(
+            return Err(error!(
                 "{shown}: a corpus entry must not have a [random] section"
             ));
         }
@@ -209,12 +210,12 @@ fn entry_file_name(text: &str) -> String {
     format!("{:016x}.toml", xxh3_64(text.as_bytes()))
 }
 
-fn create_directory(dir: &Path) -> Result<(), String> {
-    fs::create_dir_all(dir).map_err(|error| format!("cannot create {}: {error}", dir.display()))
+fn create_directory(dir: &Path) -> Result<(), Error> {
+    fs::create_dir_all(dir).map_err(|error| error!("cannot create {}: {error}", dir.display()))
 }
 
 /// Adds a generated scenario and the marks that it reached to the corpus in `dir`.
-pub fn add(dir: &Path, generated: &Scenario, reached: Vec<String>) -> Result<(), String> {
+pub fn add(dir: &Path, generated: &Scenario, reached: Vec<String>) -> Result<(), Error> {
     create_directory(dir)?;
     let mut scenario = Scenario {
         expect: Expect {
@@ -234,7 +235,7 @@ pub fn add(dir: &Path, generated: &Scenario, reached: Vec<String>) -> Result<(),
 /// Undoes a campaign's additions to the corpus in `dir`. The directory `added` holds a copy of each
 /// added entry, and `frozen` is the snapshot from before the campaign. Each entry is deleted from
 /// `added`, and from `dir` unless `frozen` already had it.
-pub fn undo_additions(dir: &Path, added: &Path, frozen: &Path) -> Result<(), String> {
+pub fn undo_additions(dir: &Path, added: &Path, frozen: &Path) -> Result<(), Error> {
     for entry in &Corpus::read(added)?.entries {
         // The hash in an entry's name is its mark, and reading the entry verifies that hash.
         let file = dir.join(&entry.name);
@@ -247,10 +248,10 @@ pub fn undo_additions(dir: &Path, added: &Path, frozen: &Path) -> Result<(), Str
 }
 
 /// Removes a file, and succeeds if it does not exist.
-fn remove(path: &Path) -> Result<(), String> {
+fn remove(path: &Path) -> Result<(), Error> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(format!("cannot remove {}: {error}", path.display()))
+            Err(error!("cannot remove {}: {error}", path.display()))
         }
         _ => Ok(()),
     }
@@ -389,8 +390,14 @@ mod tests {
         let text = found.entries[0].text.clone();
         fs::write(&file, &text[..text.len() / 2]).expect("the write succeeds");
         let error = Corpus::read(temp_dir.path()).expect_err("a truncated file");
-        assert!(error.contains(&found.entries[0].name), "{error}");
-        assert!(error.contains("damaged: its hash differs"), "{error}");
+        assert!(
+            error.to_string().contains(&found.entries[0].name),
+            "{error}"
+        );
+        assert!(
+            error.to_string().contains("damaged: its hash differs"),
+            "{error}"
+        );
         fs::remove_file(&file).expect("the file exists");
         for (text, reason) in [
             ("servers = 0\n", "name"),
@@ -399,7 +406,7 @@ mod tests {
             let file = temp_dir.path().join(entry_file_name(text));
             fs::write(&file, text).expect("the write succeeds");
             let error = Corpus::read(temp_dir.path()).expect_err(reason);
-            assert!(error.contains(reason), "{error}");
+            assert!(error.to_string().contains(reason), "{error}");
             fs::remove_file(&file).expect("the file exists");
         }
         fs::write(temp_dir.path().join("README"), "what this is").expect("the write succeeds");
@@ -409,7 +416,10 @@ mod tests {
                 .is_empty()
         );
         let error = Corpus::read(&temp_dir.path().join("none")).expect_err("a missing directory");
-        assert!(error.contains("cannot read the corpus"), "{error}");
+        assert!(
+            error.to_string().contains("cannot read the corpus"),
+            "{error}"
+        );
     }
 
     #[test]

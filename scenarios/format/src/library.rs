@@ -4,6 +4,7 @@ use super::format::{BYTES_MAX, FormatError, Scenario, is_deployment};
 use std::ffi::OsStr;
 use std::path::Path;
 use zabsim_support::suggest::did_you_mean;
+use zabsim_types::error;
 
 pub use crate::text_file::{has_extension, read_bounded};
 
@@ -53,9 +54,8 @@ pub fn find_named(name: &OsStr) -> Result<Scenario, FormatError> {
 fn read_file(path: &Path) -> Result<(String, String), FormatError> {
     let file = path.to_string_lossy().into_owned();
     let text = match zabsim_datadir::is_server_data(path) {
-        true => Err("this is a ZooKeeper server's data, not a scenario\n\
-             hint: examine it with `zabsim inspect`, or name it in a scenario's `tree` key"
-            .to_owned()),
+        true => Err(error!("this is a ZooKeeper server's data, not a scenario")
+            .hint("examine it with `zabsim inspect`, or name it in a scenario's `tree` key")),
         false if is_deployment(path) => {
             let name = path.file_name().map(|it| it.to_string_lossy());
             let name = name.unwrap_or_else(|| format!("{{here}}/{file}").into());
@@ -99,7 +99,7 @@ fn unknown_scenario(name: &str) -> FormatError {
     FormatError {
         file: file.into(),
         line: 0,
-        message: format!("{what}{hint}"),
+        message: error!("{what}{hint}"),
     }
 }
 

@@ -4,13 +4,14 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 use zabsim_model::intake::text;
+use zabsim_types::{Error, error};
 
 /// Reads and decodes a text file, failing if it is larger than `bytes_max`. `what` names the kind
 /// of file in the error.
-pub fn read_bounded(path: &Path, bytes_max: u64, what: &str) -> Result<String, String> {
-    let describe_error = |error| format!("cannot read it: {error}");
+pub fn read_bounded(path: &Path, bytes_max: u64, what: &str) -> Result<String, Error> {
+    let describe_error = |error| error!("cannot read it: {error}");
     let too_large = || {
-        format!(
+        error!(
             "larger than {} MiB, the limit for a {what}",
             bytes_max >> 20
         )
@@ -27,7 +28,7 @@ pub fn read_bounded(path: &Path, bytes_max: u64, what: &str) -> Result<String, S
     if bytes.len() as u64 > bytes_max {
         return Err(too_large());
     }
-    text::decode(&bytes, bytes_max).map_err(|fault| fault.to_string())
+    text::decode(&bytes, bytes_max).map_err(|error| error!("{error}"))
 }
 
 /// Whether the extension is `kind`, optionally followed by `.gz`, ignoring case.

@@ -4,7 +4,7 @@ use crate::session::Session;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use zabsim_model::{InitialNode, InitialTree};
-use zabsim_types::{Acl, ClientFrame, CreateMode, Op, Reply, ServerFrame, ZPath};
+use zabsim_types::{Acl, ClientFrame, CreateMode, Error, Op, Reply, ServerFrame, ZPath, error};
 
 /// A node that the clients and their history see as the root.
 #[derive(Clone, Debug)]
@@ -21,7 +21,7 @@ pub struct Chroot {
 pub fn chroot_if_used(
     servers: &[SocketAddr],
     is_over: &dyn Fn() -> bool,
-) -> Result<Option<Chroot>, String> {
+) -> Result<Option<Chroot>, Error> {
     let mut session = Session::open(servers, is_over)?;
     let chroot = create(&mut session);
     session.close();
@@ -29,14 +29,12 @@ pub fn chroot_if_used(
 }
 
 /// Implements [`chroot_if_used`] on an open session.
-fn create(session: &mut Session) -> Result<Option<Chroot>, String> {
+fn create(session: &mut Session) -> Result<Option<Chroot>, Error> {
     let mut call = |op: Op| {
         let result = session.call(&[op])?.remove(0);
         result.map_err(|error| {
-            format!(
-                "cannot prepare a node for the test: {error}\n\
-                 hint: check that the root's ACL allows reading and creating"
-            )
+            error!("cannot prepare a node for the test: {error}")
+                .hint("check that the root's ACL allows reading and creating")
         })
     };
     let exists = |path| Op::Exists { path, watch: false };
@@ -57,7 +55,7 @@ fn create(session: &mut Session) -> Result<Option<Chroot>, String> {
     }
     let created = call(create("/zabsim-load-", CreateMode::PersistentSequential))?;
     let Reply::Created { path, .. } = created else {
-        return Err(format!("unexpected response to a create: {created:?}"));
+        return Err(error!("unexpected response to a create: {created:?}"));
     };
     // Every ZooKeeper root has the child `zookeeper`, and the clients see the new node as their
     // root.

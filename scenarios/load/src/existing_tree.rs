@@ -3,7 +3,7 @@
 use crate::session::{Secure, Session};
 use std::net::SocketAddr;
 use zabsim_model::{InitialNode, InitialTree, InvalidTree, Life};
-use zabsim_types::{CONFIG_NODE, ErrorCode, Op, Reply, SessionId, ZPath, Zxid};
+use zabsim_types::{CONFIG_NODE, Error, ErrorCode, Op, Reply, SessionId, ZPath, Zxid, error};
 
 /// The maximum number of times that the tree is read while it keeps changing.
 const ATTEMPTS_MAX: usize = 4;
@@ -16,7 +16,7 @@ pub fn read_tree(
     servers: &[SocketAddr],
     secure: Secure<'_>,
     is_over: &dyn Fn() -> bool,
-) -> Result<Option<InitialTree>, String> {
+) -> Result<Option<InitialTree>, Error> {
     let mut session = Session::open_with(servers, secure, is_over)?;
     let tree = read_stable(&mut session, is_over);
     session.close();
@@ -29,7 +29,7 @@ pub fn read_tree(
 }
 
 /// Walks the tree until a walk is consistent. Fails after [`ATTEMPTS_MAX`] walks.
-fn read_stable(session: &mut Session, is_over: &dyn Fn() -> bool) -> Result<InitialTree, String> {
+fn read_stable(session: &mut Session, is_over: &dyn Fn() -> bool) -> Result<InitialTree, Error> {
     let mut previous = None;
     for _ in 0..ATTEMPTS_MAX {
         let zxid = session.sync()?;
@@ -39,28 +39,27 @@ fn read_stable(session: &mut Session, is_over: &dyn Fn() -> bool) -> Result<Init
             Some(nodes) if is_stable => {
                 let owners = nodes.iter().map(|node| (node.owner, 0));
                 let sessions = owners.filter(|(id, _)| *id != SessionId::NONE).collect();
-                return InitialTree::new(zxid, sessions, nodes).map_err(|it| it.to_string());
+                return InitialTree::new(zxid, sessions, nodes).map_err(|error| error!("{error}"));
             }
             nodes => previous = nodes,
         }
     }
-    Err("the servers' tree keeps changing\n\
-         hint: stop all writers, start the recording, and then connect them through the proxy"
-        .to_owned())
+    Err(error!("the servers' tree keeps changing")
+        .hint("stop all writers, start the recording, and then connect them through the proxy"))
 }
 
 /// Reads all nodes, parents first. Returns `None` if one was deleted in the meantime.
 fn walk(
     session: &mut Session,
     is_over: &dyn Fn() -> bool,
-) -> Result<Option<Vec<InitialNode>>, String> {
+) -> Result<Option<Vec<InitialNode>>, Error> {
     let (mut paths, mut nodes) = (vec![ZPath::from("/")], Vec::new());
     while nodes.len() < paths.len() {
         if is_over() {
-            return Err("interrupted while reading the servers' tree".to_owned());
+            return Err("interrupted while reading the servers' tree".into());
         }
         if paths.len() > InitialTree::NODES_MAX {
-            return Err(InvalidTree::TooLarge.to_string());
+            return Err(InvalidTree::TooLarge.to_string().into());
         }
         let batch: Vec<ZPath> = paths[nodes.len()..].iter().take(1_000).cloned().collect();
         let ops: Vec<Op> = batch.iter().flat_map(read_requests).collect();
@@ -72,12 +71,12 @@ fn walk(
                     Ok(Reply::Children { names, .. }),
                 ] => (data, stat, acl, names),
                 _ if results.contains(&Err(ErrorCode::NoNode)) => return Ok(None),
-                _ => return Err(unreadable(&path)),
+                _ => return Err(unreadable(&path).into()),
             };
             // The server masks digests as `user:x` for a client without the ADMIN permission. The
             // real ACL is then unknown.
             if acl.entries().iter().any(|it| it.id.id.ends_with(":x")) {
-                return Err(unreadable(&path));
+                return Err(unreadable(&path).into());
             }
             let prefix = path.trim_end_matches('/');
             paths.extend(
@@ -120,10 +119,9 @@ fn read_requests(path: &ZPath) -> [Op; 3] {
 
 /// Returns the error for a node whose ACL prevents reading it.
 fn unreadable(path: &str) -> String {
-    format!(
-        "the ACL of {path:?} does not allow reading the node and its ACL\n\
-         hint: pass a current copy of a server's data directory with --tree"
-    )
+    error!("the ACL of {path:?} does not allow reading the node and its ACL")
+        .hint("pass a current copy of a server's data directory with --tree")
+        .to_string()
 }
 
 /// Returns the servers' last committed zxid. This function opens a session to find it. Unless the
@@ -133,7 +131,7 @@ pub fn last_zxid(
     servers: &[SocketAddr],
     secure: Secure<'_>,
     is_over: &dyn Fn() -> bool,
-) -> Result<Zxid, String> {
+) -> Result<Zxid, Error> {
     let mut session = Session::open_with(servers, secure, is_over)?;
     let zxid = session.sync()?;
     session.close();

@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 use zabsim_simulator::{Program, ProgramContext, Stopping, Stream};
 use zabsim_support::clock;
 use zabsim_support::servers::{self, History};
-use zabsim_types::{HistoryEvent, HistoryKind, ProcessId, ServerId, SessionId, Time};
+use zabsim_types::{Error, HistoryEvent, HistoryKind, ProcessId, ServerId, SessionId, Time, error};
 
 /// The maximum poll timeout, which bounds how late a stop request is noticed.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -116,7 +116,7 @@ fn poll_error(error: io::Error) -> String {
 }
 
 /// Creates the poller and the shared state, and starts the clock.
-fn begin<'a>(setup: &Setup<'a>, history: Option<History>) -> Result<(Poller, Shared<'a>), String> {
+fn begin<'a>(setup: &Setup<'a>, history: Option<History>) -> Result<(Poller, Shared<'a>), Error> {
     let poll = Poll::new().map_err(poll_error)?;
     let registry = poll.registry().try_clone().map_err(poll_error)?;
     let poller = Poller {
@@ -143,7 +143,7 @@ pub fn run(
     programs: Vec<Program>,
     history: Option<History>,
     is_over: &dyn Fn() -> bool,
-) -> Result<Statistics, String> {
+) -> Result<Statistics, Error> {
     run_in(None, setup, programs, history, is_over)
 }
 
@@ -154,10 +154,10 @@ pub fn run_in(
     programs: Vec<Program>,
     mut history: Option<History>,
     is_over: &dyn Fn() -> bool,
-) -> Result<Statistics, String> {
+) -> Result<Statistics, Error> {
     if let (Some(chroot), Some(history)) = (chroot, &mut history) {
         let written = history.initial_tree(&chroot.tree);
-        written.map_err(|error| format!("cannot write the history: {error}"))?;
+        written.map_err(|error| error!("cannot write the history: {error}"))?;
     }
     let (mut poller, mut shared) = begin(setup, history)?;
     shared.root = chroot.map(|chroot| chroot.path.clone());
@@ -209,7 +209,7 @@ pub fn run_in(
     };
     let ended = shared.history.map_or(Ok(()), |history| history.end(None));
     match shared.write_error.or(ended.err()) {
-        Some(error) => Err(format!("cannot write the history: {error}")),
+        Some(error) => Err(error!("cannot write the history: {error}")),
         None => Ok(shared.statistics),
     }
 }
@@ -222,14 +222,14 @@ struct Poller {
 
 impl Poller {
     /// Waits for socket activity or the next timer, and marks the connections that are ready.
-    fn wait(&mut self, drivers: &mut [Driver], now: Time) -> Result<(), String> {
+    fn wait(&mut self, drivers: &mut [Driver], now: Time) -> Result<(), Error> {
         let due = drivers.iter().filter_map(Driver::next_timer).min();
         let wait = due.map_or(POLL_INTERVAL, |due| {
             Duration::from_micros(due.since(now)).min(POLL_INTERVAL)
         });
         match self.poll.poll(&mut self.events, Some(wait)) {
             Err(error) if error.kind() != io::ErrorKind::Interrupted => {
-                return Err(poll_error(error));
+                return Err(poll_error(error).into());
             }
             _ => {}
         }
@@ -244,7 +244,7 @@ impl Poller {
 
 /// Verifies that the servers grant a session and have no nodes. The history checker assumes that
 /// the tree starts empty.
-pub fn check_servers(setup: &Setup<'_>, is_over: &dyn Fn() -> bool) -> Result<(), String> {
+pub fn check_servers(setup: &Setup<'_>, is_over: &dyn Fn() -> bool) -> Result<(), Error> {
     servers::first_up(setup.servers, is_over)?;
     let (mut poller, mut shared) = begin(setup, None)?;
     let all = (1..=setup.servers.len() as u8).map(ServerId).collect();
@@ -258,22 +258,21 @@ pub fn check_servers(setup: &Setup<'_>, is_over: &dyn Fn() -> bool) -> Result<()
     while !driver[0].is_done() {
         driver[0].run_until_blocked(&mut shared);
         if shared.began.elapsed() > TIME_LIMIT || is_over() {
-            return Err(format!(
-                "the servers accept connections but granted no session within {:.0?}\n\
-                 hint: check that the ensemble has a quorum",
+            return Err(error!(
+                "the servers accept connections but granted no session within {:.0?}",
                 shared.began.elapsed()
-            ));
+            )
+            .hint("check that the ensemble has a quorum"));
         }
         poller.wait(&mut driver, shared.now())?;
     }
     let nodes = receiver.recv().map_err(|error| error.to_string())?;
     let nodes = nodes.map_err(|error| {
-        format!(
-            "cannot list the children of /: {error}\nhint: check that the root's ACL allows reading"
-        )
+        error!("cannot list the children of /: {error}")
+            .hint("check that the root's ACL allows reading")
     })?;
     match nodes.iter().find(|node| &***node != "zookeeper") {
-        Some(node) => Err(servers::not_empty_error(node)),
+        Some(node) => Err(servers::not_empty_error(node).into()),
         None => Ok(()),
     }
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use zabsim_security::Stream;
 use zabsim_support::{clock, servers};
 use zabsim_types::{
-    ClientFrame, ConnectRequest, Op, OpResult, ServerFrame, ServerId, SessionId, SyncMode, Xid,
-    Zxid,
+    ClientFrame, ConnectRequest, Error, Op, OpResult, ServerFrame, ServerId, SessionId, SyncMode,
+    Xid, Zxid, error,
 };
 use zabsim_wire::ClientConnection;
 
@@ -35,7 +35,7 @@ pub(crate) struct Session {
 impl Session {
     /// Opens a session on the first server that grants one. Stops retrying once `is_over` returns
     /// true.
-    pub fn open(addresses: &[SocketAddr], is_over: &dyn Fn() -> bool) -> Result<Session, String> {
+    pub fn open(addresses: &[SocketAddr], is_over: &dyn Fn() -> bool) -> Result<Session, Error> {
         Session::open_with(addresses, &|_, socket| Ok(Stream::plain(socket)), is_over)
     }
 
@@ -44,7 +44,7 @@ impl Session {
         addresses: &[SocketAddr],
         secure: Secure<'_>,
         is_over: &dyn Fn() -> bool,
-    ) -> Result<Session, String> {
+    ) -> Result<Session, Error> {
         servers::first_up(addresses, is_over)?;
         let began = clock::now();
         while began.elapsed() < CONNECT_LIMIT && !is_over() {
@@ -53,9 +53,9 @@ impl Session {
                 match socket.map(Session::start) {
                     Ok(Some(session)) => return Ok(session),
                     Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-                        return Err(format!(
-                            "{error}\nhint: pass the servers' TLS ports, with host names that \
-                             their certificates list, and put their CA in ca.pem"
+                        return Err(error!("{error}").hint(
+                            "pass the servers' TLS ports, with host names that \
+                             their certificates list, and put their CA in ca.pem",
                         ));
                     }
                     _ => {}
@@ -63,11 +63,11 @@ impl Session {
             }
             std::thread::sleep(Duration::from_millis(200));
         }
-        Err(format!(
-            "the servers accept connections but granted no session within {:.0?}\n\
-             hint: check that the ensemble has a quorum, and whether these ports require TLS",
+        Err(error!(
+            "the servers accept connections but granted no session within {:.0?}",
             began.elapsed()
-        ))
+        )
+        .hint("check that the ensemble has a quorum, and whether these ports require TLS"))
     }
 
     /// Requests a new session on `socket`. Returns `None` if the server does not grant one.
@@ -90,8 +90,8 @@ impl Session {
     }
 
     /// Sends the pending output, and waits for the next frame.
-    fn receive(&mut self) -> Result<ServerFrame, String> {
-        let connection_error = |error| format!("lost the connection to the server: {error}");
+    fn receive(&mut self) -> Result<ServerFrame, Error> {
+        let connection_error = |error| error!("lost the connection to the server: {error}");
         let output = self.wire.take_output();
         (&self.socket)
             .write_all(&output)
@@ -103,10 +103,10 @@ impl Session {
             }
             match (&self.socket).read(&mut buffer).map_err(connection_error)? {
                 0 => {
-                    return Err("the server closed the connection\n\
-                         hint: it may require SASL; `record` can read the existing nodes from a \
-                         data directory with --tree"
-                        .to_owned());
+                    return Err(error!("the server closed the connection").hint(
+                        "it may require SASL; `record` can read the existing nodes from a \
+                         data directory with --tree",
+                    ));
                 }
                 bytes => self.wire.receive(&buffer[..bytes]),
             }
@@ -114,7 +114,7 @@ impl Session {
     }
 
     /// Executes the requests in order, and returns their results.
-    pub fn call(&mut self, ops: &[Op]) -> Result<Vec<OpResult>, String> {
+    pub fn call(&mut self, ops: &[Op]) -> Result<Vec<OpResult>, Error> {
         let mut results = Vec::with_capacity(ops.len());
         for window in ops.chunks(WINDOW) {
             for op in window {
@@ -135,7 +135,7 @@ impl Session {
     }
 
     /// Waits until the server has caught up with the leader, and returns its last zxid.
-    pub fn sync(&mut self) -> Result<Zxid, String> {
+    pub fn sync(&mut self) -> Result<Zxid, Error> {
         let (path, mode) = ("/".into(), SyncMode::Leader);
         self.call(&[Op::Sync { path, mode }])?;
         Ok(self.zxid)

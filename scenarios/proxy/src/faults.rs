@@ -4,6 +4,7 @@ use std::sync::{Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use zabsim_format::format::time_span_us;
 use zabsim_support::clock;
+use zabsim_types::{Error, error};
 
 /// The command syntax, for error messages.
 pub(crate) const USAGE: &str = "use `cut`, `delay 100ms`, `reset` or `heal`, optionally followed \
@@ -40,17 +41,16 @@ pub(crate) enum FaultKind {
 
 impl Command {
     /// Parses a command such as `delay 100ms 2 3 for 5s`. `servers` is the number of servers.
-    pub fn read(text: &str, servers: usize) -> Result<Command, String> {
+    pub fn read(text: &str, servers: usize) -> Result<Command, Error> {
         // `zabsim control` joins the words with newlines if one contains `=`, so normalize the
         // whitespace.
         let words: Vec<&str> = text.split_whitespace().collect();
         let text = words.join(" ");
         let mut words = words.into_iter();
         let time = |word: Option<&str>| {
-            let word =
-                word.ok_or_else(|| format!("missing duration in `{text}`\nhint: {USAGE}"))?;
-            let us = time_span_us(word).map_err(|reason| format!("`{word}`: {reason}"))?;
-            Ok::<Duration, String>(Duration::from_micros(us))
+            let word = word.ok_or_else(|| error!("missing duration in `{text}`").hint(USAGE))?;
+            let us = time_span_us(word).map_err(|reason| error!("`{word}`: {reason}"))?;
+            Ok::<Duration, Error>(Duration::from_micros(us))
         };
         let what = match words.next() {
             Some("cut") => FaultKind::Cut,
@@ -58,10 +58,10 @@ impl Command {
             Some("reset") => FaultKind::Reset,
             Some("heal") => FaultKind::Heal,
             _ => {
-                return Err(format!(
-                    "unknown command `{text}`: the proxy injects only connection faults\n\
-                     hint: {USAGE}"
-                ));
+                return Err(error!(
+                    "unknown command `{text}`: the proxy injects only connection faults"
+                )
+                .hint(USAGE));
             }
         };
         let mut command = Command {
@@ -73,18 +73,15 @@ impl Command {
             match word.parse::<usize>() {
                 Ok(number @ 1..) if number <= servers => command.servers.push(number - 1),
                 Ok(number) => {
-                    return Err(format!(
-                        "there is no server {number}\n\
-                         hint: use a number from 1 to {servers}, in the order of --to"
-                    ));
+                    return Err(error!("there is no server {number}").hint(format!(
+                        "use a number from 1 to {servers}, in the order of --to"
+                    )));
                 }
                 Err(_) if word == "for" && matches!(what, FaultKind::Cut | FaultKind::Delay(_)) => {
                     command.duration = time(words.next())?;
                 }
                 Err(_) => {
-                    return Err(format!(
-                        "unexpected argument `{word}` in {text:?}\nhint: {USAGE}"
-                    ));
+                    return Err(error!("unexpected argument `{word}` in {text:?}").hint(USAGE));
                 }
             }
         }
@@ -184,7 +181,7 @@ mod tests {
             ("cut s1", "unexpected argument"),
         ] {
             let error = read(wrong).expect_err(wrong);
-            assert!(error.contains(reason), "{wrong}: {error}");
+            assert!(error.to_string().contains(reason), "{wrong}: {error}");
         }
     }
 

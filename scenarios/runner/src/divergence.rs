@@ -10,6 +10,7 @@ use zabsim_simulator::divergence::{compare_relocated, to_json};
 use zabsim_simulator::origin::{self, Origin};
 use zabsim_simulator::spec::Relocation;
 use zabsim_simulator::spec::limits::{Capture, HostActivity};
+use zabsim_types::{Error, error};
 
 pub use zabsim_simulator::divergence::FILE;
 
@@ -27,13 +28,13 @@ pub fn record(capture: Capture, run: impl FnOnce(RunContext) -> Finished) -> Fin
 
 /// Compares this machine with the origin of the run whose report is `report_file`. A run that was
 /// saved without its origin is not relocated.
-pub fn relocation(report_file: &Path) -> Result<Relocation, String> {
+pub fn relocation(report_file: &Path) -> Result<Relocation, Error> {
     let Ok(file) = report_file.with_file_name(origin::FILE).canonicalize() else {
         return Ok(Relocation::default());
     };
     read_bounded(&file, RUN_BYTES_MAX, "origin of a run")
         .and_then(|json| Origin::parse(&json))
-        .map_err(|reason| format!("{}: {reason}", file.display()))?
+        .map_err(|reason| error!("{}: {reason}", file.display()))?
         .relocate(file.parent().unwrap_or(&file))
 }
 
@@ -50,7 +51,7 @@ pub fn explain_relocated(file: &Path, replay: &HostActivity, relocation: &Reloca
     }
     read_bounded(file, RUN_BYTES_MAX, "record of hosts")
         .and_then(|saved| {
-            compare_relocated(&saved, replay, relocation).map_err(|error| error.to_string())
+            compare_relocated(&saved, replay, relocation).map_err(|error| error!("{error}"))
         })
         .unwrap_or_else(|reason| {
             format!("cannot compare the hosts: {}: {reason}\n", file.display())

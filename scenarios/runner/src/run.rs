@@ -259,7 +259,9 @@ pub fn run_as(
     // A replay without real processes must not examine the files that its scenario names.
     let is_simulated = matches!(input, Some(InputSource::Recorded(_))) && !has_real_servers;
     let resolved = (generated.has_processes() && !is_simulated).then(|| generated.resolve());
-    context.machine_problem = resolved.as_ref().and_then(|it| it.as_ref().err().cloned());
+    context.machine_problem = resolved
+        .as_ref()
+        .and_then(|it| it.as_ref().err().map(ToString::to_string));
     let (resolved, secrets) = resolved.and_then(Result::ok).unzip();
     context.secrets = secrets.filter(|_| !is_unmasked);
     context.accepted.clone_from(&scenario.accepted);

@@ -14,9 +14,9 @@ use zabsim_format::format::Scenario;
 use zabsim_format::library::read_bounded;
 use zabsim_simulator::RunContext;
 use zabsim_simulator::spec::limits::{Capture, StepWindow};
-use zabsim_types::Time;
 use zabsim_types::recording::Recording;
 use zabsim_types::run::RunReport;
+use zabsim_types::{Error, Time, error};
 
 /// The name of the file in a saved run's directory.
 pub const FILE: &str = "recording.json.gz";
@@ -111,16 +111,16 @@ fn compress(finished: &Finished) -> Option<Vec<u8>> {
 pub fn read(
     file: &Path,
     report: &RunReport,
-) -> Result<Option<(Recording, Option<StepWindow>)>, String> {
+) -> Result<Option<(Recording, Option<StepWindow>)>, Error> {
     if !file.exists() {
         return Ok(None);
     }
-    let invalid = |reason: String| format!("{}: {reason}", file.display());
+    let invalid = |reason: Error| error!("{}: {reason}", file.display());
     let text = read_bounded(file, BYTES_MAX, "recording").map_err(invalid)?;
     let saved: File<Recording> = serde_json::from_str(&text)
-        .map_err(|error| invalid(format!("invalid recording: {error}")))?;
+        .map_err(|error| invalid(error!("invalid recording: {error}")))?;
     if saved.schema != SCHEMA {
-        return Err(invalid(format!(
+        return Err(invalid(error!(
             "saved with schema {}; this build reads schema {SCHEMA}",
             saved.schema
         )));

@@ -3,10 +3,11 @@
 use super::run::Finished;
 use super::{divergence, host_files, location, saved_recording};
 use std::path::{Path, PathBuf};
-use zabsim_driver::Error;
+use zabsim_driver::SetError;
 use zabsim_format::format::Scenario;
 use zabsim_simulator::RunContext;
 use zabsim_simulator::spec::limits::Capture;
+use zabsim_types::Error;
 
 /// Executes a run of `scenario` that captures what [`save`] needs, in addition to `capture`. `run`
 /// receives whether it must keep a recording.
@@ -35,10 +36,10 @@ pub struct Kept {
 
 /// Saves a run from [`record`] to `dir`, with the files and stacks of its hosts, and the
 /// location of its bug.
-pub fn save(finished: &mut Finished, dir: &Path) -> Result<Kept, String> {
+pub fn save(finished: &mut Finished, dir: &Path) -> Result<Kept, Error> {
     // A saved run is checked again when it is opened, and would then get a verdict.
     if let Some(problem) = finished.report.machine_problem() {
-        return Err(Error::Machine(problem.into()).to_string());
+        return Err(SetError::Machine(problem.into()).into());
     }
     saved_recording::add(finished);
     finished.note_remaining_credentials();
@@ -50,9 +51,13 @@ pub fn save(finished: &mut Finished, dir: &Path) -> Result<Kept, String> {
     });
     match stacks {
         Ok(stacks) => kept.stacks = stacks,
-        Err(reason) => kept.warnings.push(reason),
+        Err(reason) => kept.warnings.push(reason.to_string()),
     }
-    kept.warnings.extend(location::save(finished, dir).err());
+    kept.warnings.extend(
+        location::save(finished, dir)
+            .err()
+            .map(|error| error.to_string()),
+    );
     kept.warnings.extend(
         kept.host_files
             .as_ref()

@@ -19,6 +19,7 @@ use zabsim_types::cause::Cause;
 use zabsim_types::circumstances::Circumstances;
 use zabsim_types::run::Verdict;
 use zabsim_types::visible::visible_json;
+use zabsim_types::{Error, error};
 
 /// The results of a scenario's variations.
 pub type Verification = verification::Verification<FailedScenario>;
@@ -69,10 +70,10 @@ impl KnownFailure {
 
     /// Describes the failure of a scenario file with this `text`. If its leading comments have no
     /// situation, each of its faults must fire.
-    pub fn of_file(scenario: Scenario, text: &str) -> Result<KnownFailure, String> {
+    pub fn of_file(scenario: Scenario, text: &str) -> Result<KnownFailure, Error> {
         let situation = match remark(text, SITUATION_REMARK) {
             Some(json) => serde_json::from_str(json).map_err(|error| {
-                format!("invalid `Situation` comment: {error}\nhint: delete that line")
+                error!("invalid `Situation` comment: {error}").hint("delete that line")
             })?,
             None => scenario
                 .plan

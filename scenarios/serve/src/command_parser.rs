@@ -6,7 +6,7 @@ use std::time::Duration;
 use zabsim_format::format::{read_command, time_span_us};
 use zabsim_simulator::ExternalInput;
 use zabsim_simulator::spec::{Action, ProgramFault};
-use zabsim_types::{ClaimEnd, SessionId, Time, ZPath};
+use zabsim_types::{ClaimEnd, Error, SessionId, Time, ZPath, error};
 
 /// The default timeout of a command that waits.
 pub(crate) const DEFAULT_WAIT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -102,7 +102,7 @@ pub(crate) enum Condition {
 }
 
 /// Parses a command. The error is a message for the user.
-pub(crate) fn parse(text: &str) -> Result<Command, String> {
+pub(crate) fn parse(text: &str) -> Result<Command, Error> {
     // The arguments of these commands may contain `=`, which otherwise indicates a fault.
     let first = text.split_whitespace().next().unwrap_or_default();
     let is_fault = !["expire_session", "begin", "claim", "release"].contains(&first);
@@ -119,10 +119,8 @@ pub(crate) fn parse(text: &str) -> Result<Command, String> {
     }
     let words: Vec<&str> = text.split_whitespace().collect();
     let unknown = || {
-        format!(
-            "unknown command \"{}\"\nhint: use one of these commands:{COMMANDS}",
-            text.trim()
-        )
+        error!("unknown command \"{}\"", text.trim())
+            .hint(format!("use one of these commands:{COMMANDS}"))
     };
     Ok(match words[..] {
         ["expire_session", client] => Command::Expire(parse_client(client)?),
@@ -166,20 +164,18 @@ fn parse_client_fault(
     names: &[String],
     fault: ProgramFault,
     duration: Option<Duration>,
-) -> Result<Command, String> {
-    let clients: Result<Vec<Client>, String> =
-        names.iter().map(|name| parse_client(name)).collect();
+) -> Result<Command, Error> {
+    let clients: Result<Vec<Client>, Error> = names.iter().map(|name| parse_client(name)).collect();
     match (fault, clients?) {
         (ProgramFault::Expire, mut clients) if clients.len() == 1 => {
             Ok(Command::Expire(clients.remove(0)))
         }
-        (ProgramFault::Expire, _) => Err("`client_expire` accepts only one session\n\
-             hint: send `expire_session ID` once for each session"
-            .to_string()),
-        (ProgramFault::ClockJump { .. }, _) => Err(
-            "cannot change the clock of an external client\nhint: use `clock_jump` on a server"
-                .to_string(),
-        ),
+        (ProgramFault::Expire, _) => Err(error!("`client_expire` accepts only one session")
+            .hint("send `expire_session ID` once for each session")),
+        (ProgramFault::ClockJump { .. }, _) => {
+            Err(error!("cannot change the clock of an external client")
+                .hint("use `clock_jump` on a server"))
+        }
         (fault, clients) => Ok(Command::ClientFault(clients, fault, duration)),
     }
 }
@@ -191,30 +187,30 @@ fn claim_key(what: &str, who: &str) -> ClaimKey {
     }
 }
 
-fn parse_client(text: &str) -> Result<Client, String> {
+fn parse_client(text: &str) -> Result<Client, Error> {
     match text.starts_with('/') {
         true => Ok(Client::Owner(text.into())),
         false => parse_session(text).map(Client::Session).map_err(|reason| {
-            format!("{reason}, or the path of an ephemeral node that the session owns")
+            error!("{reason}, or the path of an ephemeral node that the session owns")
         }),
     }
 }
 
-fn parse_duration(text: &str) -> Result<Duration, String> {
+fn parse_duration(text: &str) -> Result<Duration, Error> {
     let us =
-        time_span_us(text).map_err(|reason| format!("invalid duration \"{text}\": {reason}"))?;
+        time_span_us(text).map_err(|reason| error!("invalid duration \"{text}\": {reason}"))?;
     Ok(Duration::from_micros(us))
 }
 
 /// Parses a session ID as clients and logs print it: `0x` and hexadecimal digits, or a signed
 /// decimal.
-fn parse_session(text: &str) -> Result<SessionId, String> {
+fn parse_session(text: &str) -> Result<SessionId, Error> {
     let id = match text.strip_prefix("0x") {
         Some(hex) => u64::from_str_radix(hex, 16).ok().map(|id| id as i64),
         None => text.parse().ok(),
     };
     id.map(SessionId).ok_or_else(|| {
-        format!("invalid session \"{text}\"\nhint: use an ID such as 0x100000a1b2c0000")
+        error!("invalid session \"{text}\"").hint("use an ID such as 0x100000a1b2c0000")
     })
 }
 
@@ -305,7 +301,10 @@ mod tests {
             format!("client_delay = [1]\nextra = \"{forever}\""),
         ] {
             let reason = parse(&text).expect_err(&text);
-            assert!(reason.contains("at most a year"), "{text}: {reason}");
+            assert!(
+                reason.to_string().contains("at most a year"),
+                "{text}: {reason}"
+            );
         }
     }
 
@@ -323,13 +322,17 @@ mod tests {
             "release office",
         ] {
             let reason = parse(bad).expect_err(bad);
-            assert!(reason.contains("wait fault-free"), "{bad}: {reason}");
+            assert!(
+                reason.to_string().contains("wait fault-free"),
+                "{bad}: {reason}"
+            );
         }
         let reason = parse("expire_session me").expect_err("the session ID is invalid");
-        assert!(reason.contains("0x100000a1b2c0000"), "{reason}");
+        assert!(reason.to_string().contains("0x100000a1b2c0000"), "{reason}");
         assert!(
             parse("wait calm for long")
                 .expect_err("the duration is invalid")
+                .to_string()
                 .contains("as in 90s")
         );
     }

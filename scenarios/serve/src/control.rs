@@ -109,7 +109,7 @@ impl Control {
         live: &mut Live<'_>,
         now: Time,
     ) -> Result<CommandState, Response> {
-        match parse(text).map_err(Response::refused)? {
+        match parse(text).map_err(|error| Response::refused(error.to_string()))? {
             Command::Fault(action, duration) => Ok(Finished(inject(live, now, action, duration))),
             Command::ClientFault(clients, fault, duration) => {
                 let numbers: Result<Vec<u32>, Response> = clients
@@ -373,7 +373,7 @@ fn client_number(live: &mut Live<'_>, client: Client) -> Result<u32, Response> {
 /// Validates and injects a fault.
 fn inject(live: &mut Live<'_>, now: Time, action: Action, duration: Option<Duration>) -> Response {
     if let Err(reason) = live.validate(&action, duration) {
-        return Response::refused(reason);
+        return Response::refused(reason.to_string());
     }
     let input = ExternalInput::Fault(action, duration);
     input_response(live.input(now, input), "no target matches the fault")

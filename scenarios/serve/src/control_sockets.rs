@@ -11,7 +11,7 @@ use std::net::{Shutdown, SocketAddr};
 use std::time::{Duration, Instant};
 use zabsim_simulator::{ExternalOutput, Live};
 use zabsim_support::{clock, nonblocking};
-use zabsim_types::Time;
+use zabsim_types::{Error, Time, error};
 
 /// The poll token of the control listener. Control connections get the tokens above it.
 pub(crate) const FIRST_TOKEN: usize = 1 << 40;
@@ -48,12 +48,10 @@ enum State {
 
 impl ControlSockets {
     /// Binds the control listener and registers it for polling.
-    pub(crate) fn open(address: SocketAddr, registry: &Registry) -> Result<ControlSockets, String> {
+    pub(crate) fn open(address: SocketAddr, registry: &Registry) -> Result<ControlSockets, Error> {
         let listen_error = |error| {
-            format!(
-                "cannot listen for commands on {address}: {error}\n\
-                 hint: choose another port with --control, or 0 for a free one"
-            )
+            error!("cannot listen for commands on {address}: {error}")
+                .hint("choose another port with --control, or 0 for a free one")
         };
         let mut listener = TcpListener::bind(address).map_err(listen_error)?;
         let registered = registry.register(&mut listener, Token(FIRST_TOKEN), Interest::READABLE);

@@ -5,6 +5,7 @@ use crate::tree::Nodes;
 use crate::{Ready, restore};
 use std::time::{Duration, Instant};
 use zabsim_simulator::{Live, RecordedInputs};
+use zabsim_types::Error;
 
 /// The virtual time allowed for the first election, in microseconds. The election runs at full
 /// speed. If it exceeds this limit, serving starts without a leader, because the scenario is
@@ -14,7 +15,7 @@ const ELECTION_US: u64 = 60_000_000;
 /// A message from the run's thread for the user.
 pub enum ServeEvent {
     /// Startup finished, or failed with this error.
-    Ready(Result<Ready, String>),
+    Ready(Result<Ready, Error>),
     /// A warning to print.
     Warning(String),
     /// The recording reached its size limit. Clients are still served, but no longer recorded.
@@ -31,7 +32,7 @@ pub fn drive(
     nodes: Nodes,
     is_over: &dyn Fn(Duration) -> bool,
     began: Instant,
-    on_ready: impl FnOnce(Result<Ready, String>),
+    on_ready: impl FnOnce(Result<Ready, Error>),
 ) {
     while !live.all_serve()
         && !live.is_over()

@@ -12,7 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use zabsim_model::reference::{frame_len, rewind_acl};
 use zabsim_model::{InitialTree, Life};
 use zabsim_simulator::{ExternalOutput, Live};
-use zabsim_types::{Acl, CONFIG_NODE, CreateMode, Op, Perms, ServerId, ZPath, parent_of};
+use zabsim_types::{
+    Acl, CONFIG_NODE, CreateMode, Error, Op, Perms, ServerId, ZPath, error, parent_of,
+};
 
 /// The path prefix of quota nodes. The servers themselves update the data of these nodes, so a
 /// restore always deletes and recreates the nodes.
@@ -24,7 +26,7 @@ const QUOTA_PREFIX: &str = "/zookeeper/quota/";
 const BATCH_BYTES: usize = 64 << 10;
 
 /// Creates the nodes before any client connects, as fast as the simulator runs.
-pub(crate) fn load(live: &mut Live<'_>, nodes: &Nodes) -> Result<(), String> {
+pub(crate) fn load(live: &mut Live<'_>, nodes: &Nodes) -> Result<(), Error> {
     if nodes.is_empty() {
         return Ok(());
     }
@@ -50,7 +52,7 @@ pub(crate) fn load(live: &mut Live<'_>, nodes: &Nodes) -> Result<(), String> {
     }
     admin
         .first_error
-        .map_or(Ok(()), |reason| Err(format!("--tree: {reason}")))
+        .map_or(Ok(()), |reason| Err(error!("--tree: {reason}")))
 }
 
 /// The requests that turn the tree of `server` into `wanted`, in order.

@@ -15,7 +15,7 @@ use zabsim_runner::run::{Finished, InputSource, RunSettings, run_as};
 use zabsim_simulator::spec::Plan;
 use zabsim_simulator::{ExternalSettings, Live};
 use zabsim_support::clock;
-use zabsim_types::Time;
+use zabsim_types::{Error, Time};
 
 /// A handle to an ensemble that is served with stepped time.
 pub struct Served {
@@ -54,7 +54,7 @@ pub fn serve_in_steps<T>(
     change: impl FnOnce(&mut Plan),
     seed: u64,
     client: impl FnOnce(&Served) -> T,
-) -> Result<(T, Finished), String> {
+) -> Result<(T, Finished), Error> {
     serve_tree_in_steps(Nodes::default(), change, seed, client)
 }
 
@@ -64,7 +64,7 @@ pub(crate) fn serve_tree_in_steps<T>(
     change: impl FnOnce(&mut Plan),
     seed: u64,
     client: impl FnOnce(&Served) -> T,
-) -> Result<(T, Finished), String> {
+) -> Result<(T, Finished), Error> {
     let Setup {
         mut scenario,
         link_us,
@@ -105,7 +105,7 @@ pub(crate) fn serve_tree_in_steps<T>(
         let end = EndOnDrop(&steps);
         match receiver.recv() {
             Ok(ready) => ready.map(drop)?,
-            _ => return Err("the run ended before the ensemble was ready".to_string()),
+            _ => return Err("the run ended before the ensemble was ready".into()),
         }
         let result = client(&served);
         drop(end);

@@ -9,6 +9,7 @@ use std::ffi::OsStr;
 use toml::{Table, Value};
 use zabsim_format::format::Scenario;
 use zabsim_format::library;
+use zabsim_types::{Error, error};
 
 /// The scenario to use if the user names none.
 const DEFAULT_SCENARIO: &str = "name = \"serve\"\nabout = \"An ensemble for external clients.\"\n";
@@ -46,7 +47,7 @@ pub struct Setup {
 }
 
 /// Loads the named scenario, or the default one if `name` is `None`, and fills in the defaults.
-pub fn read(name: Option<&OsStr>, overrides: Overrides) -> Result<Setup, String> {
+pub fn read(name: Option<&OsStr>, overrides: Overrides) -> Result<Setup, Error> {
     let (file, text) = match name {
         Some(name) => library::text(name).map_err(|error| error.to_string())?,
         None => ("serve".to_string(), DEFAULT_SCENARIO.to_string()),
@@ -54,32 +55,27 @@ pub fn read(name: Option<&OsStr>, overrides: Overrides) -> Result<Setup, String>
     // Parse the unmodified text first, so that errors have the user's line numbers.
     let original = Scenario::parse(&file, &text).map_err(|error| error.to_string())?;
     if original.generate_all {
-        return Err(format!(
-            "{file}: cannot serve a fully generated scenario\n\
-             hint: use a scenario with a fixed ensemble"
-        ));
+        return Err(error!("{file}: cannot serve a fully generated scenario")
+            .hint("use a scenario with a fixed ensemble"));
     }
     if original.plan.ensemble.real_servers.is_some() {
-        return Err(format!(
-            "{file}: real servers need virtual time, but `zabsim serve` follows the wall clock\n\
-             hint: use `zabsim run`, or connect your clients to the real servers directly"
-        ));
+        return Err(error!(
+            "{file}: real servers need virtual time, but `zabsim serve` follows the wall clock"
+        )
+        .hint("use `zabsim run`, or connect your clients to the real servers directly"));
     }
     if original.plan.branching.warm_up.is_some() {
-        return Err(format!(
-            "{file}: `zabsim serve` has no warm-up\n\
-             hint: remove [warm_up]"
-        ));
+        return Err(error!("{file}: `zabsim serve` has no warm-up").hint("remove [warm_up]"));
     }
     if let Some(program) = original.programs.first() {
-        return Err(format!(
+        return Err(error!(
             "{file}: the program `{}` needs virtual time, but `zabsim serve` follows the wall \
-             clock\n\
-             hint: use `zabsim run`, or start the program yourself with the connect string",
+             clock",
             program.name
-        ));
+        )
+        .hint("use `zabsim run`, or start the program yourself with the connect string"));
     }
-    let mut table: Table = text.parse().map_err(|error| format!("{file}: {error}"))?;
+    let mut table: Table = text.parse().map_err(|error| error!("{file}: {error}"))?;
     // `climate` is an alias of `environment`. Rename the table so that the defaults are added to
     // it.
     if let Some(former) = table.remove("climate") {
@@ -93,9 +89,9 @@ pub fn read(name: Option<&OsStr>, overrides: Overrides) -> Result<Setup, String>
         None => (0, 0),
     };
     apply_defaults(&mut table, &original, overrides);
-    let text = toml::to_string(&table).map_err(|error| format!("{file}: {error}"))?;
+    let text = toml::to_string(&table).map_err(|error| error!("{file}: {error}"))?;
     let scenario = Scenario::parse(&file, &text).map_err(|error| {
-        format!("{error}\nnote: with the defaults of `zabsim serve`, the scenario is:\n{text}")
+        error!("{error}\nnote: with the defaults of `zabsim serve`, the scenario is:\n{text}")
     })?;
     Ok(Setup { scenario, link_us })
 }
@@ -185,6 +181,9 @@ mod tests {
         let refused = read(Some(file.as_os_str()), Overrides::default())
             .err()
             .expect("a scenario with a program is rejected");
-        assert!(refused.contains("`worker` needs virtual time"), "{refused}");
+        assert!(
+            refused.to_string().contains("`worker` needs virtual time"),
+            "{refused}"
+        );
     }
 }

@@ -28,7 +28,7 @@ use std::time::Duration;
 use zabsim_security::Security;
 use zabsim_simulator::{ConnectionId, ExternalInput, ExternalOutput, Live};
 use zabsim_support::clock;
-use zabsim_types::ServerId;
+use zabsim_types::{Error, ServerId, error};
 use zabsim_wire::{Event, Limits, Word};
 
 /// The maximum number of bytes to read from one connection before serving the next.
@@ -94,8 +94,8 @@ pub struct Sockets {
 
 impl Sockets {
     /// Binds one listener per server and one for the control API. Port 0 picks a free port.
-    pub fn open(addresses: &[SocketAddr], control: SocketAddr) -> Result<Sockets, String> {
-        let poll = Poll::new().map_err(|error| format!("cannot poll sockets: {error}"))?;
+    pub fn open(addresses: &[SocketAddr], control: SocketAddr) -> Result<Sockets, Error> {
+        let poll = Poll::new().map_err(|error| error!("cannot poll sockets: {error}"))?;
         let control_sockets = ControlSockets::open(control, poll.registry())?;
         let mut sockets = Sockets {
             poll,
@@ -117,12 +117,10 @@ impl Sockets {
         };
         for (server, address) in (1..).map(ServerId).zip(addresses) {
             let listen_error = |error: io::Error| match error.kind() {
-                ErrorKind::AddrInUse => format!(
-                    "{address} is in use\n\
-                     hint: choose another port with --port, or 0 for free ports"
-                ),
+                ErrorKind::AddrInUse => error!("{address} is in use")
+                    .hint("choose another port with --port, or 0 for free ports"),
                 _ => {
-                    format!("cannot listen on {address}: {error}\nhint: check --listen and --port")
+                    error!("cannot listen on {address}: {error}").hint("check --listen and --port")
                 }
             };
             let mut listener = TcpListener::bind(*address).map_err(listen_error)?;
@@ -142,19 +140,19 @@ impl Sockets {
         source: &mut impl Source,
         token: Token,
         interest: Interest,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let registered = self.poll.registry().register(source, token, interest);
-        registered.map_err(|error| format!("cannot register a socket: {error}"))
+        registered.map_err(|error| error!("cannot register a socket: {error}"))
     }
 
     /// Returns the client address of each server.
-    pub fn addresses(&self) -> Result<Vec<SocketAddr>, String> {
+    pub fn addresses(&self) -> Result<Vec<SocketAddr>, Error> {
         let addresses = self
             .endpoints
             .iter()
             .map(|endpoint| endpoint.listener.local_addr());
         let addresses: io::Result<Vec<SocketAddr>> = addresses.collect();
-        addresses.map_err(|error| format!("cannot get a socket's address: {error}"))
+        addresses.map_err(|error| error!("cannot get a socket's address: {error}"))
     }
 
     /// Returns the address of the control API, or `None` if the system cannot report it.
@@ -163,9 +161,9 @@ impl Sockets {
     }
 
     /// Switches from the wall clock to stepped time.
-    pub(crate) fn use_stepped_clock(&mut self) -> Result<Arc<SteppedClock>, String> {
+    pub(crate) fn use_stepped_clock(&mut self) -> Result<Arc<SteppedClock>, Error> {
         let waker = Waker::new(self.poll.registry(), WAKER);
-        let waker = waker.map_err(|error| format!("cannot create a waker: {error}"))?;
+        let waker = waker.map_err(|error| error!("cannot create a waker: {error}"))?;
         let steps = Arc::new(SteppedClock::new(waker));
         self.steps = Some(steps.clone());
         Ok(steps)

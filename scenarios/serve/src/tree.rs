@@ -5,13 +5,13 @@ pub(crate) use zabsim_format::format::tree_file::SYSTEM_NODES;
 use std::collections::BTreeMap;
 use std::path::Path;
 use zabsim_format::format::tree_file;
-use zabsim_types::{Data, ZPath};
+use zabsim_types::{Data, Error, ZPath};
 
 /// The data of each node by path. Every node's parent is included, unless it is a system node.
 pub type Nodes = BTreeMap<ZPath, Data>;
 
 /// Reads the file. `frame_bytes_max` is the size of the largest request that the servers accept.
-pub fn read(file: &Path, frame_bytes_max: usize) -> Result<Nodes, String> {
+pub fn read(file: &Path, frame_bytes_max: usize) -> Result<Nodes, Error> {
     tree_file::read(file, frame_bytes_max)
 }
 

@@ -14,6 +14,7 @@ use zabsim_format::format::{Expect, Scenario};
 use zabsim_runner::run::display_seed;
 use zabsim_runner::run::fingerprint::Fingerprint;
 use zabsim_runner::shrink::{self, Attempt, FailingRun, NotShrunk, Request, Runner, State, sizes};
+use zabsim_types::{Error, error};
 
 /// A run that exposes a bug.
 #[derive(Clone, Debug)]
@@ -52,7 +53,7 @@ pub(crate) fn script(
     exposing: &ExposingRun,
     budget: u64,
     runner: &dyn Runner,
-) -> Result<Script, String> {
+) -> Result<Script, Error> {
     let scenario = with_bugs(&exposing.scenario, InjectedBugs::from_bugs(&[bug]));
     let requires_bug = RequiresBug(runner);
     let request = Request {
@@ -63,7 +64,7 @@ pub(crate) fn script(
         runner: &requires_bug,
     };
     let from = format!("{}, seed {}", exposing.named, display_seed(exposing.seed));
-    let not_shrunk = |reason: NotShrunk| format!("{from}: {reason}");
+    let not_shrunk = |reason: NotShrunk| error!("{from}: {reason}");
     let mut steps = vec![Scenario {
         seed: Some(exposing.seed),
         ..scenario.clone()
@@ -74,7 +75,7 @@ pub(crate) fn script(
     });
     let shrunk = shrunk.map_err(not_shrunk)?;
     if shrunk.violation.check != check {
-        return Err(format!(
+        return Err(error!(
             "{from}: the run fails a different check, {}",
             shrunk.violation.check
         ));
@@ -92,7 +93,7 @@ pub(crate) fn script(
                 first_robust_draft(&steps, &shrunk.fingerprint, &robust)?,
             ))
         })
-        .ok_or_else(|| format!("{from}: no shrunk scenario fails with most seeds"))?;
+        .ok_or_else(|| error!("{from}: no shrunk scenario fails with most seeds"))?;
     // Run the second pass, unless the first pass ended with a minimal scenario that is also robust.
     if !is_minimal || shrunk.state != State::Minimal {
         let seed = best.seed.unwrap_or(shrunk.seed);
@@ -109,7 +110,7 @@ pub(crate) fn script(
     let script = for_storage(bug, &best);
     let failing_without_bug = failing_without_bug(&script, runner);
     if fails < MUST_FAIL || !failing_without_bug.is_empty() {
-        return Err(format!(
+        return Err(error!(
             "{from}: {fails} seeds fail with the bug, and these fail without it: \
              {failing_without_bug:?}"
         ));

@@ -13,6 +13,7 @@ use zabsim_campaign::{Catch, MAJORITY, RANGES};
 use zabsim_format::library::read_bounded;
 use zabsim_runner::version::COMMIT;
 use zabsim_support::atomic_file::replace;
+use zabsim_types::{Error, error};
 
 /// The path of the results, relative to the repository root.
 pub(crate) const FILE: &str = "tests/results/bugs.json";
@@ -158,35 +159,32 @@ pub(crate) struct Results(BTreeMap<Bug, Measurement>);
 
 impl Results {
     /// Reads `file`, or returns the built-in results if it does not exist.
-    pub(crate) fn read(file: &Path) -> Result<Results, String> {
+    pub(crate) fn read(file: &Path) -> Result<Results, Error> {
         match file.exists() {
             true => {
                 let text = read_bounded(file, BYTES_MAX, "results file");
                 let parsed = text.and_then(|text| Results::parse(&text));
-                parsed.map_err(|reason| format!("{}: {reason}", file.display()))
+                parsed.map_err(|reason| error!("{}: {reason}", file.display()))
             }
             false => Results::embedded(),
         }
     }
 
     /// Parses the results that are built into the binary.
-    pub(crate) fn embedded() -> Result<Results, String> {
-        Results::parse(EMBEDDED).map_err(|reason| format!("{FILE} (built-in copy): {reason}"))
+    pub(crate) fn embedded() -> Result<Results, Error> {
+        Results::parse(EMBEDDED).map_err(|reason| error!("{FILE} (built-in copy): {reason}"))
     }
 
-    fn parse(text: &str) -> Result<Results, String> {
+    fn parse(text: &str) -> Result<Results, Error> {
         let list: Vec<Measurement> = serde_json::from_str(text).map_err(|error| {
-            format!(
-                "invalid results file: {error}\nhint: pass a file that `zabsim bugs hunt` wrote"
-            )
+            error!("invalid results file: {error}")
+                .hint("pass a file that `zabsim bugs hunt` wrote")
         })?;
         let mut results = Results::default();
         for measurement in list {
             let bug = Bug::by_name(&measurement.id).ok_or_else(|| {
-                format!(
-                    "unknown bug `{}`\nhint: `zabsim list bugs` prints the known IDs",
-                    measurement.id
-                )
+                error!("unknown bug `{}`", measurement.id)
+                    .hint("`zabsim list bugs` prints the known IDs")
             })?;
             // An older file may describe the bug differently, so use the current catalog's text.
             let current = Measurement::unmeasured(bug);
@@ -198,10 +196,8 @@ impl Results {
                 ..measurement
             };
             if results.0.insert(bug, measurement).is_some() {
-                return Err(format!(
-                    "duplicate entry for {}\nhint: remove one of the entries",
-                    bug.entry().id
-                ));
+                return Err(error!("duplicate entry for {}", bug.entry().id)
+                    .hint("remove one of the entries"));
             }
         }
         Ok(results)
@@ -219,7 +215,7 @@ impl Results {
     }
 
     /// Writes the results atomically to `file`, or to its target if it is a link.
-    pub(crate) fn write(&self, file: &Path) -> Result<(), String> {
+    pub(crate) fn write(&self, file: &Path) -> Result<(), Error> {
         let list: Vec<&Measurement> = self.0.values().collect();
         let json = serde_json::to_string_pretty(&list).map_err(|error| error.to_string())?;
         replace(
@@ -349,7 +345,7 @@ mod tests {
             ),
         ] {
             let error = Results::parse(&text).expect_err(reason);
-            assert!(error.contains(reason), "{error}");
+            assert!(error.to_string().contains(reason), "{error}");
         }
     }
 }

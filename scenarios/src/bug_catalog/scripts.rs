@@ -12,6 +12,7 @@ use zabsim_format::format::Scenario;
 use zabsim_runner::run::run_scenario;
 use zabsim_support::parallel::spread;
 use zabsim_types::run::{RunReport, Verdict};
+use zabsim_types::{Error, error};
 
 pub(crate) use zabsim_format::library::BUG_SCRIPTS as SCRIPTS;
 
@@ -36,11 +37,11 @@ pub(crate) fn path(bug: Bug) -> String {
 }
 
 /// Parses the built-in script of `bug`, or returns `None` if it has none.
-pub(crate) fn load(bug: Bug) -> Option<Result<Scenario, String>> {
+pub(crate) fn load(bug: Bug) -> Option<Result<Scenario, Error>> {
     let named = name(bug);
     let (_, text) = SCRIPTS.iter().find(|(name, _)| *name == named)?;
     let scenario = Scenario::parse(&path(bug), text);
-    Some(scenario.map_err(|error| error.to_string()))
+    Some(scenario.map_err(|error| error!("{error}")))
 }
 
 /// Returns the names of the scripts that match no bug.
@@ -167,7 +168,7 @@ const REACH_RUNS_MAX: u64 = 2_000;
 
 /// Whether any run reaches the code that `bug` changes. The runs use the scenario that
 /// [`home_scenarios`] names for the bug.
-pub(crate) fn is_reached(bug: Bug) -> Result<bool, String> {
+pub(crate) fn is_reached(bug: Bug) -> Result<bool, Error> {
     let home = home_scenarios::load(bug).map_err(|error| error.to_string())?;
     let home = with_bugs(&home, InjectedBugs::from_bugs(&[bug]));
     let mut seeds = 1..=REACH_RUNS_MAX;
@@ -178,13 +179,11 @@ pub(crate) fn is_reached(bug: Bug) -> Result<bool, String> {
 }
 
 /// Returns the check that the bug's script must fail.
-pub(crate) fn expected_check(bug: Bug, results: &Results) -> Result<String, String> {
+pub(crate) fn expected_check(bug: Bug, results: &Results) -> Result<String, Error> {
     let found = results.of(bug);
     let missing = || {
-        format!(
-            "{bug}: the results name no check for its script\n\
-             hint: record one with `zabsim bugs adopt`"
-        )
+        error!("{bug}: the results name no check for its script")
+            .hint("record one with `zabsim bugs adopt`")
     };
     found.check.ok_or_else(missing)
 }

@@ -6,6 +6,7 @@ use super::results::{Measurement, Results};
 use std::fmt::Write;
 use zabsim_bugs::{Bug, Component, Kind};
 use zabsim_format::library::GENERATOR;
+use zabsim_types::{Error, error};
 
 /// The marker line before the table in a Markdown file.
 pub(crate) const BEGIN: &str =
@@ -207,16 +208,10 @@ fn push_line(out: &mut String, line: &str) {
 
 /// Returns `page` with the text between its markers replaced by the table. `path_to_root` is as for
 /// [`markdown`].
-pub(crate) fn put_into(
-    page: &str,
-    results: &Results,
-    path_to_root: &str,
-) -> Result<String, String> {
+pub(crate) fn put_into(page: &str, results: &Results, path_to_root: &str) -> Result<String, Error> {
     let missing = |mark: &str| {
-        format!(
-            "missing marker line `{mark}`\n\
-             hint: the table is written between a begin marker and an end marker; add both"
-        )
+        error!("missing marker line `{mark}`")
+            .hint("the table is written between a begin marker and an end marker; add both")
     };
     let begin = page.find(BEGIN_AFFIXES.0).ok_or_else(|| missing(BEGIN))?;
     let length = page[begin..].find(BEGIN_AFFIXES.1);
@@ -297,7 +292,7 @@ mod tests {
         assert!(!once.contains("obsolete"));
         assert_eq!(put_into(&once, &results, ""), Ok(once.clone()));
         let error = put_into("no marks", &results, "").expect_err("the page has no markers");
-        assert!(error.contains("<!-- From here"), "{error}");
+        assert!(error.to_string().contains("<!-- From here"), "{error}");
         // Older pages have a marker that names the README.
         let page = page.replace("docs/reference/bugs.md", "README.md");
         let again = put_into(&page, &results, "").expect("the page has both markers");

@@ -20,6 +20,7 @@ use zabsim_runner::stored::legacy_header_describes;
 use zabsim_runner::verify::situation_comment;
 use zabsim_simulator::parse_seed;
 use zabsim_simulator::spec::limits::address_space_mib;
+use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -43,14 +44,14 @@ pub(super) struct Arguments {
 /// The project's regression directory, relative to the repository root.
 const REGRESSIONS: &str = "scenarios/regressions";
 
-pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     if let Some(failure) = CargoFailure::open(&arguments.run, output)? {
         return adopt_test(failure, arguments, output);
     }
     let file = scenario_file_of(&arguments.run)?;
     let from = file.display();
     let text =
-        read_bounded(&file, BYTES_MAX, "scenario").map_err(|reason| format!("{from}: {reason}"))?;
+        read_bounded(&file, BYTES_MAX, "scenario").map_err(|reason| error!("{from}: {reason}"))?;
     let mut scenario =
         Scenario::parse(&from.to_string(), &text).map_err(|error| error.to_string())?;
     if !scenario.plan.bugs.is_empty() && arguments.into == Path::new(REGRESSIONS) {
@@ -60,16 +61,16 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             .members()
             .map(|b| b.to_string())
             .collect();
-        return Err(format!(
-            "{from} injects {}, so it can never pass as a regression\n\
-             hint: remove `bugs` from it, or choose another directory with --into",
+        return Err(error!(
+            "{from} injects {}, so it can never pass as a regression",
             injected.join(", ")
-        ));
+        )
+        .hint("remove `bugs` from it, or choose another directory with --into"));
     }
     let seed = match (&arguments.seed, scenario.seed) {
         (Some(seed), _) => parse_seed(seed)?,
         (None, Some(seed)) => seed,
-        (None, None) => return Err(format!("{from} has no seed\nhint: pass one with --seed")),
+        (None, None) => return Err(error!("{from} has no seed").hint("pass one with --seed")),
     };
     scenario.resolve()?;
     let FailingRun {
@@ -80,15 +81,13 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     } = match attempt(&scenario, seed, output)? {
         Attempt::Shows(failure) => *failure,
         Attempt::Otherwise(_) => {
-            return Err(format!(
-                "{from} passes with its seed, so there is no failure to adopt\n\
-                 hint: pass a failing seed with --seed"
-            ));
+            return Err(
+                error!("{from} passes with its seed, so there is no failure to adopt")
+                    .hint("pass a failing seed with --seed"),
+            );
         }
         Attempt::NoRun => {
-            return Err(format!(
-                "{from}: the run was interrupted\nhint: run the command again"
-            ));
+            return Err(error!("{from}: the run was interrupted").hint("run the command again"));
         }
     };
     let remarks: String = remarks(&text).map(|line| format!("{line}\n")).collect();
@@ -96,11 +95,11 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         && labeled != fingerprint.id()
         && !legacy_header_describes(&remarks, &fingerprint)
     {
-        return Err(format!(
-            "{from} is labeled with fingerprint {labeled}, but fails with {}: {fingerprint}\n\
-             hint: shrink the failure again with `zabsim shrink`",
+        return Err(error!(
+            "{from} is labeled with fingerprint {labeled}, but fails with {}: {fingerprint}",
             fingerprint.id()
-        ));
+        )
+        .hint("shrink the failure again with `zabsim shrink`"));
     }
     scenario.seed = Some(seed);
     scenario.plan.name = arguments
@@ -134,12 +133,12 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     let target = regression_path(&arguments.into, &scenario.plan.name)?;
     if outputs::exists(&target) {
         let existing = read_bounded(&target, BYTES_MAX, "scenario")
-            .map_err(|reason| format!("{}: {reason}", target.display()))?;
+            .map_err(|reason| error!("{}: {reason}", target.display()))?;
         // Compare the parsed scenarios, because an earlier release may have formatted the file
         // differently.
         let kept = Scenario::parse("", &existing).map(|kept| kept.to_toml());
         if !kept.is_ok_and(|kept| kept == original || kept == scenario.to_toml()) {
-            return Err(name_is_taken(&target));
+            return Err(name_is_taken(&target).into());
         }
     } else {
         outputs::write_if_missing(&target, regression)?;
@@ -167,7 +166,7 @@ fn adopt_test(
     mut failure: CargoFailure,
     arguments: &Arguments,
     output: &mut Output<'_>,
-) -> Result<u8, String> {
+) -> Result<u8, Error> {
     if let Some(seed) = &arguments.seed {
         failure.smallest.script.seed = Some(parse_seed(seed)?);
     }
@@ -190,7 +189,7 @@ fn adopt_test(
     } else if !read_record(&target)
         .is_ok_and(|it| it.script == record.script && it.test.has_same_test(&record.test))
     {
-        return Err(name_is_taken(&target));
+        return Err(name_is_taken(&target).into());
     }
     if into.canonicalize().ok() != own.canonicalize().ok() {
         output.warning(&format!(
@@ -209,16 +208,17 @@ fn adopt_test(
 }
 
 fn name_is_taken(target: &Path) -> String {
-    format!(
-        "{} already exists and contains another regression\n\
-         hint: choose a different name with --name",
+    error!(
+        "{} already exists and contains another regression",
         target.display()
     )
+    .hint("choose a different name with --name")
+    .to_string()
 }
 
 /// Runs the scenario with `seed` to confirm that it fails. Uses a worker process if possible,
 /// because the run may abort its process.
-fn attempt(scenario: &Scenario, seed: u64, output: &Output<'_>) -> Result<Attempt, String> {
+fn attempt(scenario: &Scenario, seed: u64, output: &Output<'_>) -> Result<Attempt, Error> {
     if !output.is_binary {
         return Ok(Threads(1, Default::default()).attempt(0, scenario, seed, None));
     }
@@ -227,11 +227,11 @@ fn attempt(scenario: &Scenario, seed: u64, output: &Output<'_>) -> Result<Attemp
     let tried = shrink_runs.attempt(0, scenario, seed, None);
     shrink_runs
         .broken()
-        .map_or(Ok(tried), |reason| Err(reason.to_string()))
+        .map_or(Ok(tried), |reason| Err(reason.to_string().into()))
 }
 
 /// Returns the minimal scenario of a saved run, or `run` itself if it is a scenario file.
-fn scenario_file_of(run: &Path) -> Result<PathBuf, String> {
+fn scenario_file_of(run: &Path) -> Result<PathBuf, Error> {
     let is_saved_run = has_extension(run, "json");
     let directory = match (run.is_dir(), is_saved_run) {
         (true, _) => run,
@@ -246,23 +246,23 @@ fn scenario_file_of(run: &Path) -> Result<PathBuf, String> {
     if let Ok(saved) = SavedRun::read(run, Execution::FORBIDDEN) {
         saved.require_scenario()?;
     }
-    Err(format!(
-        "{} has no {MINIMAL}\nhint: create it with `zabsim shrink {}`",
-        directory.display(),
-        shell_word(run)
-    ))
+    Err(
+        error!("{} has no {MINIMAL}", directory.display()).hint(format!(
+            "create it with `zabsim shrink {}`",
+            shell_word(run)
+        )),
+    )
 }
 
 /// Returns the file for the regression `name` in the directory `into`. Creates that directory,
 /// and fails if the name is invalid.
-fn regression_path(into: &Path, name: &str) -> Result<PathBuf, String> {
+fn regression_path(into: &Path, name: &str) -> Result<PathBuf, Error> {
     let is_valid_char = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     if name.is_empty() || !name.chars().all(is_valid_char) {
-        return Err(format!(
-            "invalid regression name \"{name}\"\nhint: use only letters, digits, - and _"
-        ));
+        return Err(
+            error!("invalid regression name \"{name}\"").hint("use only letters, digits, - and _")
+        );
     }
-    std::fs::create_dir_all(into)
-        .map_err(|it| format!("cannot create {}: {it}", into.display()))?;
+    std::fs::create_dir_all(into).map_err(|it| error!("cannot create {}: {it}", into.display()))?;
     Ok(into.join(format!("{name}.toml")))
 }

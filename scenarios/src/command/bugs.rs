@@ -15,6 +15,7 @@ use zabsim_bugs::Bug;
 use zabsim_format::format::bug_named;
 use zabsim_format::library::read_bounded;
 use zabsim_support::atomic_file::replace;
+use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -46,7 +47,7 @@ enum Command {
     Mutants(mutants::Arguments),
 }
 
-pub(super) fn bugs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn bugs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     match &arguments.command {
         Some(Command::Hunt(arguments)) => hunt::hunt(arguments, output),
         Some(Command::Adopt(arguments)) => adopt::adopt(arguments, output),
@@ -56,10 +57,10 @@ pub(super) fn bugs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     }
 }
 
-fn print_catalog(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+fn print_catalog(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let results = read_results(arguments.results.as_deref())?;
     if let Some(file) = &arguments.into {
-        let named = |reason: String| format!("{}: {reason}", file.display());
+        let named = |reason: Error| error!("{}: {reason}", file.display());
         let page = read_bounded(file, PAGE_BYTES_MAX, "page").map_err(named)?;
         let page = table::put_into(&page, &results, &path_to_root(file)).map_err(named)?;
         // Edit the target of a link, instead of replacing the link.
@@ -90,24 +91,22 @@ fn path_to_root(file: &Path) -> String {
 const PAGE_BYTES_MAX: u64 = 8 << 20;
 
 /// Reads the results from `named`, which must exist, or from the default location if it is `None`.
-fn read_results(named: Option<&Path>) -> Result<Results, String> {
+fn read_results(named: Option<&Path>) -> Result<Results, Error> {
     match named {
-        Some(file) if !file.exists() => Err(format!(
-            "{}: no such file\nhint: omit --results to use the built-in results",
-            file.display()
-        )),
+        Some(file) if !file.exists() => Err(error!("{}: no such file", file.display())
+            .hint("omit --results to use the built-in results")),
         Some(file) => Results::read(file),
         None => Results::read(Path::new(FILE)),
     }
 }
 
 /// Resolves IDs and aliases to distinct bugs in catalog order. No names means all bugs.
-fn resolve_names(names: &[String]) -> Result<Vec<Bug>, String> {
+fn resolve_names(names: &[String]) -> Result<Vec<Bug>, Error> {
     if names.is_empty() {
         return Ok(Bug::ALL.to_vec());
     }
     let named = names.iter().map(|name| bug_named(name));
-    let mut bugs = named.collect::<Result<Vec<Bug>, String>>()?;
+    let mut bugs = named.collect::<Result<Vec<Bug>, Error>>()?;
     bugs.sort();
     bugs.dedup();
     Ok(bugs)

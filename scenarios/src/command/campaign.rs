@@ -19,6 +19,7 @@ use zabsim_simulator::spec::{SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP};
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::cause::Cause;
 use zabsim_types::run::Verdict;
+use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -91,7 +92,7 @@ pub(super) struct Arguments {
     plant: Vec<TestFailure>,
 }
 
-pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let options = parse_options(arguments, output)?;
     let baseline = Baseline::read(&arguments.after)?;
     let mut outcome = run_campaign(&options, !arguments.cold, &mut output.log())?;
@@ -112,7 +113,7 @@ pub(super) fn campaign(arguments: &Arguments, output: &mut Output<'_>) -> Result
     let warnings = arguments.allow_known.then_some(&outcome.results.warnings);
     let code = exit_code(&outcome.results.summary, warnings, output);
     match outcome.broken {
-        Some(reason) => Err(reason),
+        Some(reason) => Err(reason.into()),
         // An interrupted campaign has not passed, because its remaining runs might have failed.
         None if code == 0 && outcome.results.summary.cut_short.is_some() => {
             Ok(Verdict::Undecided.exit_code())
@@ -128,7 +129,7 @@ pub(super) fn print_summary(
     (json, is_verbose): (bool, bool),
     notes: &str,
     output: &mut Output<'_>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     if json {
         let json = serde_json::to_string(&outcome.results.stored_summary())
             .map_err(|error| error.to_string())?;
@@ -176,9 +177,10 @@ pub(super) fn exit_code(
             .chain(unexercised.map(|it| &it.message)),
     );
     for problem in &untested {
-        output.error(&format!(
-            "{problem}\nhint: --allow-known applies only to tests that ran, so fix this first"
-        ));
+        output.error(
+            error!("{problem}")
+                .hint("--allow-known applies only to tests that ran, so fix this first"),
+        );
     }
     let mut codes = vec![code_of(&|it| new.contains(&it.fingerprint))];
     if !untested.is_empty() {
@@ -202,10 +204,7 @@ pub(super) fn exit_code_of_failures(verdicts: &[&str]) -> u8 {
 }
 
 /// Validates the arguments, loads the scenarios and prints notes about them.
-fn parse_options(
-    arguments: &Arguments,
-    output: &mut Output<'_>,
-) -> Result<CampaignOptions, String> {
+fn parse_options(arguments: &Arguments, output: &mut Output<'_>) -> Result<CampaignOptions, Error> {
     let seeds = arguments
         .seeds
         .as_deref()
@@ -227,10 +226,11 @@ fn parse_options(
             .iter()
             .any(|s| zabsim_campaign::parse_scenario(s).is_ok_and(|s| s.generate_all))
     {
-        return Err(format!(
-            "--corpus requires a fully generated scenario\n\
-             hint: add `{GENERATOR}` to the scenarios, or omit --corpus"
-        ));
+        return Err(
+            error!("--corpus requires a fully generated scenario").hint(format!(
+                "add `{GENERATOR}` to the scenarios, or omit --corpus"
+            )),
+        );
     }
     let watchdog = arguments.workers.watchdog(&match &scenarios {
         Some(scenarios) => scenarios.clone(),
@@ -259,7 +259,7 @@ fn parse_options(
 fn load_scenarios(
     arguments: &Arguments,
     output: &mut Output<'_>,
-) -> Result<Option<Vec<CampaignScenario>>, String> {
+) -> Result<Option<Vec<CampaignScenario>>, Error> {
     let mut names: Vec<&OsStr> = arguments.names.iter().map(OsString::as_os_str).collect();
     if names.is_empty() {
         // A resumed campaign reads its scenarios from its journal.
@@ -283,11 +283,9 @@ fn load_scenarios(
         let name = named.to_string_lossy();
         if scenarios.iter().any(|scenario| scenario.name == name) {
             return Err(match named.to_str() {
-                Some(_) => format!("duplicate scenario {name}\nhint: list each scenario once"),
-                None => format!(
-                    "two file names are not valid UTF-8 and both display as {name}\n\
-                     hint: rename one of the files"
-                ),
+                Some(_) => error!("duplicate scenario {name}").hint("list each scenario once"),
+                None => error!("two file names are not valid UTF-8 and both display as {name}")
+                    .hint("rename one of the files"),
             });
         }
         scenarios.push(setup.load(named, output)?);
@@ -296,16 +294,15 @@ fn load_scenarios(
 }
 
 /// Parses `FIRST..LAST`, or `FIRST..` for a range without an end.
-fn parse_seed_range(text: &str) -> Result<Seeds, String> {
+fn parse_seed_range(text: &str) -> Result<Seeds, Error> {
     let (first, last) = parse_open_range(text)?.into_inner();
     Ok(Seeds { first, last })
 }
 
-fn parse_percent_as_per_mille(text: &str) -> Result<u32, String> {
+fn parse_percent_as_per_mille(text: &str) -> Result<u32, Error> {
     let invalid = || {
-        format!(
-            "invalid percentage \"{text}\" for --recheck\nhint: use a whole number from 0% to 100%"
-        )
+        error!("invalid percentage \"{text}\" for --recheck")
+            .hint("use a whole number from 0% to 100%")
     };
     let percent: u32 = text
         .strip_suffix('%')
@@ -341,7 +338,7 @@ mod tests {
         );
         for bad in ["", "8", "h", "0s", "99999h", "-1s"] {
             let reason = positive_duration("--for", bad).expect_err(bad);
-            assert!(reason.contains("for --for\nhint: "), "{reason}");
+            assert!(reason.to_string().contains("for --for\nhint: "), "{reason}");
         }
         assert_eq!(parse_percent_as_per_mille("5%"), Ok(50));
         assert_eq!(parse_percent_as_per_mille("100"), Ok(1_000));

@@ -6,6 +6,7 @@ use std::io::Write;
 use std::path::PathBuf;
 use zabsim_driver::outputs::{self, Kind};
 use zabsim_security::certificates;
+use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -22,7 +23,7 @@ pub(super) struct Arguments {
     force: bool,
 }
 
-pub(super) fn certs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn certs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let files = certificates::generate(&arguments.clients, &arguments.hosts);
     let files = files.map_err(|error| error.to_string())?;
     let directory = &arguments.directory;
@@ -35,7 +36,7 @@ pub(super) fn certs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         )?;
     }
     fs::create_dir_all(directory)
-        .map_err(|error| format!("cannot create {}: {error}", directory.display()))?;
+        .map_err(|error| error!("cannot create {}: {error}", directory.display()))?;
     let mut options = File::options();
     options.write(true).create_new(true);
     #[cfg(unix)]
@@ -46,7 +47,7 @@ pub(super) fn certs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             let written = options
                 .open(temporary)
                 .and_then(|mut file| file.write_all(text.as_bytes()));
-            written.map_err(|error| error.to_string())
+            written.map_err(|error| error!("{error}"))
         })?;
         output.print(&format!("Wrote {}\n", path.display()));
     }

@@ -19,6 +19,7 @@ use zabsim_model::intake::InputError;
 use zabsim_model::intake::bind::Object;
 use zabsim_model::intake::locks::CountingLock;
 use zabsim_types::run::Verdict;
+use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]
 #[command(after_help = after_help())]
@@ -109,7 +110,7 @@ struct Checked {
     page: Option<String>,
 }
 
-pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let initial = arguments.initial.as_deref().map(objects::parse_initial);
     let initial = initial.transpose()?;
     let model = model::Model::from_arguments(arguments.model.as_deref(), arguments.permits)?;
@@ -120,15 +121,14 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     let histories = group_into_histories(&files, arguments.together);
     if let Some(page) = &arguments.html {
         if histories.len() > 1 {
-            return Err("--html accepts only one history\n\
-                 hint: pass one file, or combine the files with --together"
-                .to_owned());
+            return Err(error!("--html accepts only one history")
+                .hint("pass one file, or combine the files with --together"));
         }
         outputs::require_replaceable(page, Kind::Html)?;
     }
     let (mut code, mut printed) = (0, Vec::new());
     for files in histories {
-        let opened: Result<Vec<Input>, String> =
+        let opened: Result<Vec<Input>, Error> =
             files.iter().map(|file| Input::open(file)).collect();
         let done = opened.and_then(|mut inputs| {
             let is_znodes = match arguments.model.as_deref() {
@@ -137,11 +137,11 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             };
             match (is_znodes, inputs.len()) {
                 (true, 1) => znodes::check(inputs.remove(0), arguments, output),
-                (true, _) => Err(format!(
-                    "{}: --together does not apply to ZooKeeper histories\n\
-                     hint: omit it to check each file separately",
+                (true, _) => Err(error!(
+                    "{}: --together does not apply to ZooKeeper histories",
                     inputs[0].name()
-                )),
+                )
+                .hint("omit it to check each file separately")),
                 (false, _) => objects::check(inputs, arguments, model, initial.as_ref(), output),
             }
         });
@@ -157,10 +157,12 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
                 }
             }
             Err(reason) => {
-                output.error(&reason);
+                output.error(reason.clone());
                 code = super::USAGE;
                 let file = files[0].to_string_lossy();
-                printed.push(json!({ "file": file, "verdict": "error", "detail": reason }));
+                printed.push(
+                    json!({ "file": file, "verdict": "error", "detail": reason.to_string() }),
+                );
             }
         }
     }
@@ -171,7 +173,7 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
 }
 
 /// If `file` is a directory with a history file, returns that file. Otherwise returns `file`.
-fn history_in(file: &Path) -> Result<PathBuf, String> {
+fn history_in(file: &Path) -> Result<PathBuf, Error> {
     zabsim_support::require_contained(file, &HISTORY_FILE_NAMES)?;
     let mut within = HISTORY_FILE_NAMES.iter().map(|name| file.join(name));
     let found = within.find(|history| history.is_file());
@@ -218,7 +220,7 @@ fn worse_exit_code(one: u8, other: u8) -> u8 {
 
 /// Returns a function that formats an input error with the file `name` and the line.
 fn at(name: &str) -> impl Fn(InputError) -> String + Copy {
-    move |input_error| input_error.in_file(name)
+    move |input_error| input_error.in_file(name).to_string()
 }
 
 /// The wall clock, used only to report the duration of a check.

@@ -15,7 +15,7 @@ use zabsim_runner::run::{Finished, RunSettings, display_seed, run_as};
 use zabsim_simulator::parse_seeds;
 use zabsim_types::run::RunReport;
 use zabsim_types::timeline::TimelineEvent;
-use zabsim_types::{HistoryEvent, HistoryKind, Reply, SessionChange, Time};
+use zabsim_types::{Error, HistoryEvent, HistoryKind, Reply, SessionChange, Time, error};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -34,7 +34,7 @@ pub(super) struct Arguments {
     extra_seeds: u64,
 }
 
-pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let name = arguments.name.to_string_lossy();
     let mut real = super::survey::load(&arguments.name, output)?;
     let seeds = parse_seeds(&arguments.seeds)?;
@@ -45,10 +45,8 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     real.expect.examine.clear();
     let mut simulated = real.clone();
     if simulated.plan.ensemble.real_servers.take().is_none() {
-        return Err(format!(
-            "{name} has no real servers to compare with\n\
-             hint: pass --zookeeper PATH, or add a [server] table to the scenario"
-        ));
+        return Err(error!("{name} has no real servers to compare with")
+            .hint("pass --zookeeper PATH, or add a [server] table to the scenario"));
     }
     for warning in &real.warnings.0 {
         output.warning(warning);
@@ -71,7 +69,7 @@ pub(super) fn compare(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         let on_simulated = run(&simulated, seed, &mut sides.simulated);
         let on_real = run(&real, seed, &mut sides.real);
         if let Some(problem) = zabsim_simulator::machine::take_problem() {
-            return Err(format!(
+            return Err(error!(
                 "a problem of this machine stopped the run: {problem}"
             ));
         }

@@ -10,7 +10,7 @@ use zabsim_conformance::{OnEnsemble, OnServers, Placement, RealServers, run_on_e
 use zabsim_model::conformance::{Case, Outcome, Request, parse_each, run_on_model};
 use zabsim_model::intake::InputError;
 use zabsim_model::intake::source::Source;
-use zabsim_types::Op;
+use zabsim_types::{Error, Op, error};
 
 #[derive(clap::Args)]
 #[command(after_help = "\
@@ -71,7 +71,7 @@ struct Totals {
     skipped: BTreeMap<&'static str, usize>,
 }
 
-pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     // Read all files first, so that an invalid file fails before any partial report is printed.
     let (mut cases, mut errors) = (Vec::new(), Vec::new());
     for file in &arguments.files {
@@ -131,12 +131,12 @@ pub(super) fn conform(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     }
     output.print(&totals.summary(cases.len(), arguments.on));
     for input_error in &errors {
-        output.error(&format!("skipped a case: {input_error}"));
+        output.error(format!("skipped a case: {input_error}"));
     }
     if !arguments.to.is_empty() && totals.agree + totals.differ == 0 {
         output.error(
-            "no case was replayed, so nothing was compared\n\
-             hint: the summary lists why cases were skipped",
+            error!("no case was replayed, so nothing was compared")
+                .hint("the summary lists why cases were skipped"),
         );
         return Ok(USAGE);
     }
@@ -160,7 +160,7 @@ struct CaseFile {
 }
 
 /// Reads a plain or gzipped case file. Fails if it contains no valid case.
-fn read(file: &Path) -> Result<CaseFile, String> {
+fn read(file: &Path) -> Result<CaseFile, Error> {
     let input = Input::open(file)?;
     let name = input.name();
     let at = |input_error: InputError| input_error.in_file(&name);
@@ -170,10 +170,11 @@ fn read(file: &Path) -> Result<CaseFile, String> {
         text.push_str(&line);
         text.push('\n');
         if source.read() > BYTES_MAX {
-            return Err(format!(
-                "{name}: the file exceeds the limit of {} MiB\nhint: split it into several files",
+            return Err(error!(
+                "{name}: the file exceeds the limit of {} MiB",
                 BYTES_MAX >> 20
-            ));
+            )
+            .hint("split it into several files"));
         }
     }
     let (mut cases, mut errors) = (Vec::new(), Vec::new());
@@ -184,12 +185,13 @@ fn read(file: &Path) -> Result<CaseFile, String> {
         }
     }
     match (cases.is_empty(), errors.first()) {
-        (false, _) => Ok(CaseFile { cases, errors }),
+        (false, _) => Ok(CaseFile {
+            cases,
+            errors: errors.iter().map(Error::to_string).collect(),
+        }),
         (true, Some(input_error)) => Err(input_error.clone()),
-        (true, None) => Err(format!(
-            "{name}: the file contains no cases\n\
-             hint: pass a JSON Lines file with one recorded case per line"
-        )),
+        (true, None) => Err(error!("{name}: the file contains no cases")
+            .hint("pass a JSON Lines file with one recorded case per line")),
     }
 }
 

@@ -5,6 +5,7 @@ use serde_json::Value;
 use std::net::SocketAddr;
 use zabsim_serve::http::send_command;
 use zabsim_types::run::HOLDERS_NOT_JUDGED;
+use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]
 #[command(after_help = "\
@@ -34,29 +35,25 @@ pub(super) struct Arguments {
     command: Vec<String>,
 }
 
-pub(super) fn control(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn control(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let Arguments { at, command } = arguments;
     let is_fault = command.iter().any(|field| field.contains('='));
     let text = command.join(if is_fault { "\n" } else { " " });
     let response = send_command(*at, &text).map_err(|error| {
-        format!(
-            "cannot send the command to {at}: {error}\n\
-             hint: start `zabsim serve` or `zabsim record`, and pass its control address with \
-             --at"
+        error!("cannot send the command to {at}: {error}").hint(
+            "start `zabsim serve` or `zabsim record`, and pass its control address with \
+             --at",
         )
     })?;
     let response: Value = serde_json::from_str(&response).map_err(|error| {
-        format!(
-            "invalid response from {at}: {error}\n\
-             hint: pass the control address with --at, not a client address"
-        )
+        error!("invalid response from {at}: {error}")
+            .hint("pass the control address with --at, not a client address")
     })?;
     let code = response["exit_code"]
         .as_u64()
         .and_then(|code| u8::try_from(code).ok());
     if let Some(error) = response["error"].as_str() {
-        output.error(error);
-        return Ok(code.unwrap_or(super::USAGE));
+        return Err(Error::from(error).exit_code(code.unwrap_or(Error::USAGE)));
     }
     let text = match response["done"].as_str() {
         Some(done) => done.to_string(),

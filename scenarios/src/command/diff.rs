@@ -10,7 +10,7 @@ use zabsim_simulator::spec::limits::{Capture, Captured, TRACE_CHECKPOINT_EVENTS}
 use zabsim_simulator::{RunContext, TraceLine};
 use zabsim_types::run::{RunReport, TimelineEntry};
 use zabsim_types::timeline::TimelineEvent;
-use zabsim_types::{CallId, HistoryEvent, HistoryKind, Op, ProcessId, Time, text};
+use zabsim_types::{CallId, Error, HistoryEvent, HistoryKind, Op, ProcessId, Time, text};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -31,7 +31,7 @@ const TRACE_WINDOW_EVENTS: u64 = 2 * TRACE_CHECKPOINT_EVENTS;
 /// The maximum number of differing timeline lines shown per run.
 const TIMELINE_LINES_MAX: usize = 12;
 
-pub(super) fn diff(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn diff(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let runs = [
         SavedRun::read(&arguments.one, arguments.execution)?,
         SavedRun::read(&arguments.other, arguments.execution)?,

@@ -13,6 +13,7 @@ use zabsim_reports::{ClientHistory, describe_bug, explain_with_history, seed, ty
 use zabsim_runner::run::checklist::Checklist;
 use zabsim_runner::run::shell_word;
 use zabsim_runner::{host_files, location};
+use zabsim_types::Error;
 use zabsim_types::circumstances::Acceptance;
 
 #[derive(clap::Args)]
@@ -25,7 +26,7 @@ pub(super) struct Arguments {
     execution: Execution,
 }
 
-pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let execution = match arguments.search.cause {
         true => Execution::ALLOWED,
         false => arguments.execution,

@@ -8,6 +8,7 @@ use zabsim_explore::{Bounds, Counterexample, Options, Verdict};
 use zabsim_format::format::bug_named;
 use zabsim_format::library::read_bounded;
 use zabsim_runner::run::shell_word;
+use zabsim_types::{Error, error};
 
 /// The maximum size of a counterexample file. Real files have a few kilobytes.
 const FILE_BYTES_MAX: u64 = 16 << 20;
@@ -60,7 +61,7 @@ pub(super) struct Arguments {
     replay: Option<PathBuf>,
 }
 
-pub(super) fn explore(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn explore(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     if let Some(file) = &arguments.replay {
         let replay = read_counterexample(file)?.replay();
         output.print(&replay.to_string());
@@ -86,7 +87,7 @@ pub(super) fn explore(arguments: &Arguments, output: &mut Output<'_>) -> Result<
     Ok(report.exit_code())
 }
 
-fn options(arguments: &Arguments) -> Result<Options, String> {
+fn options(arguments: &Arguments) -> Result<Options, Error> {
     let mut bounds = Bounds::new(
         arguments.transactions,
         arguments.crashes,
@@ -104,9 +105,9 @@ fn options(arguments: &Arguments) -> Result<Options, String> {
     Ok(options)
 }
 
-fn read_counterexample(file: &Path) -> Result<Counterexample, String> {
+fn read_counterexample(file: &Path) -> Result<Counterexample, Error> {
     let name = file.display();
     let text = read_bounded(file, FILE_BYTES_MAX, "counterexample")
-        .map_err(|reason| format!("{name}: {reason}"))?;
-    Counterexample::from_json(&text).map_err(|error| format!("{name}: {error}"))
+        .map_err(|reason| error!("{name}: {reason}"))?;
+    Counterexample::from_json(&text).map_err(|error| error!("{name}: {error}"))
 }

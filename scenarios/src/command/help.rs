@@ -68,8 +68,12 @@ mod tests {
         for (name, takes_program) in [("init", true), ("explain", false)] {
             let line = ["zabsim", name, "python3", "app.py"].map(std::ffi::OsString::from);
             let error = crate::command::parse(line).unwrap_err();
-            assert!(error.contains("hint: pass one path"), "{error}");
-            assert_eq!(error.contains("after `--`"), takes_program, "{error}");
+            assert!(error.to_string().contains("hint: pass one path"), "{error}");
+            assert_eq!(
+                error.to_string().contains("after `--`"),
+                takes_program,
+                "{error}"
+            );
         }
     }
 }

@@ -21,6 +21,7 @@ use zabsim_simulator::ProgramSpec;
 use zabsim_simulator::recovery::Basis;
 use zabsim_types::run::Verdict;
 use zabsim_types::text::quoted;
+use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -46,12 +47,12 @@ pub(super) struct Arguments {
 
 impl Arguments {
     /// Fails if `file` exists and may not be overwritten.
-    fn require_new(&self, file: &Path) -> Result<(), String> {
+    fn require_new(&self, file: &Path) -> Result<(), Error> {
         outputs::require_new(file, Kind::Starter, self.force, "file with --out")
     }
 }
 
-fn write(file: &Path, text: &str) -> Result<(), String> {
+fn write(file: &Path, text: &str) -> Result<(), Error> {
     outputs::write(file, Kind::Starter, text)
 }
 
@@ -63,19 +64,19 @@ fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
 
 /// Runs the command as a trial, writes the scenario and returns the trial run's exit code. The
 /// scenario is written even if that run fails.
-pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     if let Some(source) = &arguments.deployment {
         return deployment::init(source, arguments, output);
     }
     if arguments.command[0].is_empty() {
         return Err(
-            "the command is empty\nhint: for example, zabsim init -- python3 app.py".into(),
+            error!("the command is empty").hint("for example, zabsim init -- python3 app.py")
         );
     }
     let name = arguments.name.clone();
     let name = name.unwrap_or_else(|| command_line::program_name(&arguments.command));
     ProgramSpec::check_name(&name)
-        .map_err(|reason| format!("invalid --name {}\nhint: {reason}", quoted(&name)))?;
+        .map_err(|reason| error!("invalid --name {}", quoted(&name)).hint(reason.message))?;
     let file = arguments
         .out
         .clone()
@@ -149,11 +150,10 @@ pub(super) fn init(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
             "Next       review it, then: zabsim run {file} --seeds 1..20\n"
         ));
     } else {
-        output.error(&format!(
-            "{name} failed without any fault\n\
-             hint: it starts in an empty directory with few environment variables, so write \
+        output.error(error!("{name} failed without any fault").hint(format!(
+            "it starts in an empty directory with few environment variables, so write \
              {{here}}/FILE for local files in {file}; see its output with: zabsim run {file} -v"
-        ));
+        )));
     }
     Ok(finished.report.verdict.exit_code())
 }
@@ -165,7 +165,7 @@ fn used_configurations(
     program: &str,
     all: &[Configuration],
     trial: &Finished,
-) -> Result<Vec<Configuration>, String> {
+) -> Result<Vec<Configuration>, Error> {
     let (mut used, mut remaining) = (Vec::new(), all.to_vec());
     for (index, file) in all.iter().enumerate() {
         remaining[index].blank();
@@ -178,7 +178,7 @@ fn used_configurations(
 }
 
 /// Runs the `[[program]]` table `program` without faults, with copies of `files` on its hosts.
-fn run_trial(name: &str, program: &str, files: &[Configuration]) -> Result<Finished, String> {
+fn run_trial(name: &str, program: &str, files: &[Configuration]) -> Result<Finished, Error> {
     // Run the trial for as long as the starter scenario. A shorter trial could end before a slow
     // job exits, and would mistake the job for a service.
     let trial = format!("name = \"{name}\"\nduration = \"{DURATION}\"\n{program}");

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{self, Cursor, Read};
 use std::path::{Path, PathBuf};
 use zabsim_model::intake::compression::GZIP;
+use zabsim_types::{Error, error};
 
 /// The file name that stands for stdin.
 pub(super) const STDIN: &str = "-";
@@ -24,13 +25,15 @@ const STEP_BYTES: usize = 64 << 10;
 
 impl Input {
     /// Opens `file` and buffers at least its first line, or the first MiB of gzipped input.
-    pub fn open(file: &Path) -> Result<Input, String> {
+    pub fn open(file: &Path) -> Result<Input, Error> {
         super::inspect::reject_server_data(file)?;
-        let fault = |what: String| format!("{}: {what}", display_name(file));
+        let fault = |what: String| error!("{}: {what}", display_name(file));
         let unreadable = |error: io::Error| {
-            fault(format!(
-                "cannot read the file: {error}\nhint: check the path and its permissions"
-            ))
+            fault(
+                error!("cannot read the file: {error}")
+                    .hint("check the path and its permissions")
+                    .to_string(),
+            )
         };
         let mut rest: Box<dyn Read> = if file == Path::new(STDIN) {
             Box::new(io::stdin())

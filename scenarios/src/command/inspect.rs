@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use zabsim_datadir::inspect::{self, LogSummary, Report, ServerSummary, Subject, Transaction};
 use zabsim_datadir::{Directory, is_server_data};
 use zabsim_runner::run::shell_word;
-use zabsim_types::{SessionId, validate};
+use zabsim_types::{Error, SessionId, error, validate};
 
 #[derive(clap::Args)]
 #[command(after_help = "\
@@ -32,7 +32,7 @@ pub(super) struct Arguments {
     json: bool,
 }
 
-pub(super) fn inspect(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn inspect(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let subject = subject(arguments)?;
     let directories = arguments.directories.iter().map(|it| Directory::open(it));
     let report = (directories.collect::<Result<Vec<_>, _>>())
@@ -46,21 +46,22 @@ pub(super) fn inspect(arguments: &Arguments, output: &mut Output<'_>) -> Result<
 }
 
 /// Fails with a hint if `path` holds a real server's data instead of a scenario or history.
-pub(super) fn reject_server_data(path: &Path) -> Result<(), String> {
+pub(super) fn reject_server_data(path: &Path) -> Result<(), Error> {
     if !is_server_data(path) {
         return Ok(());
     }
     let (name, word) = (path.display(), shell_word(path));
-    Err(format!(
-        "{name} contains a ZooKeeper server's data\n\
-         hint: examine it with `zabsim inspect {word}`, or load it with `zabsim serve --tree {word}`"
-    ))
+    Err(
+        error!("{name} contains a ZooKeeper server's data").hint(format!(
+            "examine it with `zabsim inspect {word}`, or load it with `zabsim serve --tree {word}`"
+        )),
+    )
 }
 
 /// Returns the znode or session whose transactions to list, or `None` if neither was requested.
-fn subject(arguments: &Arguments) -> Result<Option<Subject>, String> {
+fn subject(arguments: &Arguments) -> Result<Option<Subject>, Error> {
     if let Some(path) = &arguments.znode {
-        validate(path).map_err(|reason| format!("invalid path {path:?} for --znode: {reason}"))?;
+        validate(path).map_err(|reason| error!("invalid path {path:?} for --znode: {reason}"))?;
         return Ok(Some(Subject::Znode(path.as_str().into())));
     }
     let Some(text) = &arguments.session else {
@@ -71,7 +72,7 @@ fn subject(arguments: &Arguments) -> Result<Option<Subject>, String> {
         None => text.parse(),
     };
     let id = id.map_err(|_| {
-        format!("invalid session {text:?} for --session\nhint: use an ID such as 0x1000a3f20000")
+        error!("invalid session {text:?} for --session").hint("use an ID such as 0x1000a3f20000")
     })?;
     Ok(Some(Subject::Session(SessionId(id))))
 }

@@ -5,6 +5,7 @@ use zabsim_bugs::Bug;
 use zabsim_format::format::{OUTCOMES, TARGETS, json_schema, spelling};
 use zabsim_format::library::LIBRARY;
 use zabsim_simulator::{DISK_OPS, FAULT_KINDS, MESSAGES, NOTES, PROFILES};
+use zabsim_types::Error;
 use zabsim_workloads::WorkloadKind;
 
 #[derive(clap::Args)]
@@ -39,7 +40,7 @@ fn entries<'a>(pairs: impl IntoIterator<Item = &'a (&'static str, &'static str)>
     pairs.map(|(name, about)| entry(*name, *about)).collect()
 }
 
-pub(super) fn list(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn list(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let wanted = arguments.what.as_deref();
     if wanted == Some("format") {
         output.print(spelling::EVERY_KEY);
@@ -63,7 +64,7 @@ pub(super) fn list(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
 }
 
 /// Returns the title and the entries of every list, in display order.
-pub(super) fn lists() -> Result<Vec<(&'static str, Vec<Entry>)>, String> {
+pub(super) fn lists() -> Result<Vec<(&'static str, Vec<Entry>)>, Error> {
     let mut scenarios = Vec::new();
     for one in LIBRARY {
         let scenario = zabsim_format::library::parse(one).map_err(|error| error.to_string())?;

@@ -8,6 +8,7 @@ use zabsim_load::{self as load, Setup, Statistics};
 use zabsim_runner::run::{programs_of, shell_word};
 use zabsim_simulator::parse_seed;
 use zabsim_support::servers;
+use zabsim_types::{Error, error};
 use zabsim_workloads as workload;
 
 #[derive(clap::Args)]
@@ -45,7 +46,7 @@ pub(super) struct Arguments {
     force: bool,
 }
 
-pub(super) fn load(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn load(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let stop = output.stop()?;
     let scenario = library::find_named(&arguments.name).map_err(|error| error.to_string())?;
     let seed = parse_seed(&arguments.seed)?;
@@ -57,11 +58,11 @@ pub(super) fn load(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     generated.plan = workload::allowed(&generated.workloads, generated.plan);
     let (programs, held) = programs_of(&generated, &generated.plan);
     if generated.workloads.is_empty() {
-        return Err(format!(
-            "{} has no workload, so its clients would be idle\n\
-             hint: add a [[workload]] table; see `zabsim list workloads`",
+        return Err(error!(
+            "{} has no workload, so its clients would be idle",
             arguments.name.to_string_lossy()
-        ));
+        )
+        .hint("add a [[workload]] table; see `zabsim list workloads`"));
     }
     let servers = servers::addresses(&arguments.to)?;
     let setup = Setup {

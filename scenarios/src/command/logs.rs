@@ -11,7 +11,7 @@ use zabsim_support::require_contained;
 use zabsim_types::run::Topic;
 use zabsim_types::text::quoted;
 use zabsim_types::timeline::TimelineEvent;
-use zabsim_types::{ProgramId, Time};
+use zabsim_types::{Error, ProgramId, Time, error};
 
 /// The maximum size of a real server's log, in bytes.
 const LOG_BYTES_MAX: u64 = 64 << 20;
@@ -37,7 +37,7 @@ struct Line<'a> {
     text: String,
 }
 
-pub(super) fn logs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn logs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let saved = SavedRun::read(&arguments.run, Execution::FORBIDDEN)?;
     let ensemble = &saved.scenario.plan.ensemble;
     let real_count = ensemble
@@ -57,7 +57,7 @@ pub(super) fn logs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
     for server in servers.iter().filter(|it| hosts.contains(it)) {
         match server_lines(saved.file.parent().unwrap_or(Path::new("")), server) {
             Ok(more) => lines.extend(more),
-            Err(reason) => output.warning(&reason),
+            Err(reason) => output.warning(&reason.to_string()),
         }
     }
     lines.retain(|line| line.host.is_empty() || hosts.iter().any(|it| it == line.host));
@@ -122,12 +122,11 @@ fn select_hosts(
     wanted: &[String],
     programs: &[ProgramSpec],
     all: Vec<String>,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, Error> {
     if all.is_empty() {
         return Err(
-            "this run has no programs or real servers, so it has no logs\n\
-                    hint: see its events with `zabsim report`"
-                .into(),
+            error!("this run has no programs or real servers, so it has no logs")
+                .hint("see its events with `zabsim report`"),
         );
     }
     let mut hosts = Vec::new();
@@ -136,11 +135,8 @@ fn select_hosts(
             Some(program) => hosts.extend(program.names()),
             None if all.contains(name) => hosts.push(name.clone()),
             None => {
-                return Err(format!(
-                    "this run has no logs of {}\nhint: use {}",
-                    quoted(name),
-                    all.join(", ")
-                ));
+                return Err(error!("this run has no logs of {}", quoted(name))
+                    .hint(format!("use {}", all.join(", "))));
             }
         }
     }
@@ -218,11 +214,11 @@ fn program_lines<'a>(saved: &'a SavedRun, copies: &'a [String]) -> impl Iterator
 }
 
 /// Reads the log of a real server, whose lines start with a time such as `1.250s`.
-fn server_lines<'a>(dir: &Path, host: &'a str) -> Result<Vec<Line<'a>>, String> {
+fn server_lines<'a>(dir: &Path, host: &'a str) -> Result<Vec<Line<'a>>, Error> {
     let name = format!("{host}.log");
     require_contained(dir, &[&name])?;
     let log = read_bounded(&dir.join(&name), LOG_BYTES_MAX, "log")
-        .map_err(|reason| format!("{name}: {reason}"))?;
+        .map_err(|reason| error!("{name}: {reason}"))?;
     let mut at = Time::ZERO;
     let lines = log.lines().map(|mut text| {
         if let Some((time, rest)) = text.split_once("s ")

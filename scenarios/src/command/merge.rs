@@ -5,6 +5,7 @@ use super::campaign::exit_code;
 use std::io::Write;
 use std::path::PathBuf;
 use zabsim_campaign::{Baseline, Results, journal_in, merge_campaigns};
+use zabsim_types::Error;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -33,7 +34,7 @@ pub(super) struct Arguments {
     json: bool,
 }
 
-pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let baseline = Baseline::read(&arguments.after)?;
     let out = arguments.out.as_deref();
     // A shard that never started has no journal. That must not cost the results of the others.
@@ -74,7 +75,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
              hint: pass every shard, and finish a stopped one with `zabsim campaign --resume`"
         );
         if arguments.require_complete {
-            return Err(problem);
+            return Err(problem.into());
         }
         output.warning(&problem);
     }

@@ -7,6 +7,7 @@ use std::fmt;
 use std::io::{self, Write};
 use zabsim_campaign::stop::Stop;
 use zabsim_types::visible::{shown, visible_json};
+use zabsim_types::{Error, error};
 
 /// The output streams of a command: the process's own, or a test's buffers.
 pub struct Output<'a> {
@@ -37,7 +38,7 @@ impl<'a> Output<'a> {
 
     /// Returns the stop flag for a long-running command. Signals set it only in the `zabsim`
     /// binary.
-    pub(super) fn stop(&self) -> Result<Stop, String> {
+    pub(super) fn stop(&self) -> Result<Stop, Error> {
         match self.is_binary {
             true => Stop::on_signals(),
             false => Ok(Stop::default()),
@@ -45,12 +46,13 @@ impl<'a> Output<'a> {
     }
 
     /// Like [`Self::stop`], for a command that needs worker processes. Fails in a library.
-    pub(super) fn stop_for_workers(&self) -> Result<Stop, String> {
-        const ERROR: &str = "this command starts worker processes, so it cannot be called as a \
-                             library\nhint: run the `zabsim` executable";
+    pub(super) fn stop_for_workers(&self) -> Result<Stop, Error> {
         match self.is_binary {
             true => Stop::on_signals(),
-            false => Err(ERROR.into()),
+            false => Err(error!(
+                "this command starts worker processes, so it cannot be called as a library"
+            )
+            .hint("run the `zabsim` executable")),
         }
     }
 
@@ -78,13 +80,15 @@ impl<'a> Output<'a> {
         Log(&mut *self.err)
     }
 
-    /// Prints an error. If it has no `hint:` line, adds one that points to the command's help.
-    pub(super) fn error(&mut self, text: &str) {
-        let mut text = format!("error: {}", text.trim_end());
-        if !text.contains("\nhint: ") {
-            text += &format!("\nhint: see `{} --help`", self.command);
-        }
-        self.progress(&text);
+    /// Prints an error. If it has no hint, adds one that points to the command's help.
+    pub(super) fn error(&mut self, error: impl Into<Error>) {
+        let Error { message, hint, .. } = error.into();
+        let hint = hint.unwrap_or_else(|| format!("see `{} --help`", self.command));
+        self.progress(&format!(
+            "error: {}\nhint: {}",
+            message.trim_end(),
+            hint.trim_end()
+        ));
     }
 
     /// Prints a problem that does not stop the command.

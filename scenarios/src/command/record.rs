@@ -17,6 +17,7 @@ use zabsim_runner::run::shell_word;
 use zabsim_security::{Relay, Stream};
 use zabsim_serve::http::{self, Rejection};
 use zabsim_support::{clock, servers};
+use zabsim_types::{Error, error};
 
 /// How often the main thread polls for a stop request and for the recorder's remarks.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -81,13 +82,13 @@ pub(super) struct Arguments {
     json: bool,
 }
 
-pub(super) fn record(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn record(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let stop = output.stop()?;
     record_until(&stop, arguments, output)
 }
 
 /// Records until `stop` is set, the time limit passes or writing the history fails.
-fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let duration = arguments
         .duration
         .as_deref()
@@ -109,13 +110,13 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
     let mut recorder = Recorder::new(history);
     if let Some(tree) = tree {
         let written = recorder.initial_tree(&tree);
-        written.map_err(|error| format!("cannot write {}: {error}", arguments.out.display()))?;
+        written.map_err(|error| error!("cannot write {}: {error}", arguments.out.display()))?;
     }
     let mut proxy = Proxy::new(arguments.to.clone(), recorder);
     if let Some(relay) = relay {
         proxy = proxy.with_tls(relay);
     }
-    let at = |listener: &TcpListener| listener.local_addr().map_err(|error| error.to_string());
+    let at = |listener: &TcpListener| listener.local_addr().map_err(|error| error!("{error}"));
     let addresses: Vec<SocketAddr> = listeners.iter().map(at).collect::<Result<_, _>>()?;
     let commands = at(&control)?;
     print_addresses(&addresses, commands, arguments.json, output);
@@ -143,7 +144,7 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
         recorder
     });
     let recorder = recorder.expect("the proxy is shut down only once");
-    let write_error = |error| format!("cannot write {}: {error}", arguments.out.display());
+    let write_error = |error| error!("cannot write {}: {error}", arguments.out.display());
     let counts = recorder.end().map_err(write_error)?;
     if counts.sessions == 0 {
         output.warning("no client connected, so the history is empty");
@@ -177,7 +178,7 @@ fn existing_tree(
     relay: Option<&Relay>,
     stop: &Stop,
     output: &mut Output<'_>,
-) -> Result<Option<InitialTree>, String> {
+) -> Result<Option<InitialTree>, Error> {
     let secure = |index: usize, socket| match relay {
         Some(relay) => relay.connect(socket, &arguments.to[index]),
         None => Ok(Stream::plain(socket)),
@@ -212,12 +213,10 @@ fn existing_tree(
 }
 
 /// Binds one listener for each server.
-fn bind_listeners(arguments: &Arguments) -> Result<Vec<TcpListener>, String> {
+fn bind_listeners(arguments: &Arguments) -> Result<Vec<TcpListener>, Error> {
     let servers = arguments.to.len();
     if servers > usize::from(u8::MAX) {
-        return Err(format!(
-            "--to lists {servers} servers\nhint: list at most 255"
-        ));
+        return Err(error!("--to lists {servers} servers").hint("list at most 255"));
     }
     let addresses = options::listen_addresses(arguments.listen, arguments.port, servers)?;
     addresses
@@ -227,12 +226,11 @@ fn bind_listeners(arguments: &Arguments) -> Result<Vec<TcpListener>, String> {
 }
 
 /// Binds `address`. An error suggests changing the option `flag`.
-fn listen(address: SocketAddr, flag: &str) -> Result<TcpListener, String> {
+fn listen(address: SocketAddr, flag: &str) -> Result<TcpListener, Error> {
     TcpListener::bind(address).map_err(|error| {
-        format!(
-            "cannot listen on {address}: {error}\n\
-             hint: choose another port with {flag}, or 0 for a free one"
-        )
+        error!("cannot listen on {address}: {error}").hint(format!(
+            "choose another port with {flag}, or 0 for a free one"
+        ))
     })
 }
 
@@ -288,7 +286,7 @@ fn serve_command<W: Write + Send>(mut socket: TcpStream, proxy: &Proxy<W>) -> st
     };
     let done = request.and_then(|text| {
         let command = Command::read(&text, proxy.targets.len());
-        let command = command.map_err(|reason| Rejection(400, reason))?;
+        let command = command.map_err(|reason| Rejection(400, reason.to_string()))?;
         proxy.inject(&command);
         Ok(text)
     });

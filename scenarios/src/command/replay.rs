@@ -10,6 +10,7 @@ use zabsim_runner::divergence;
 use zabsim_runner::run::{RunSettings, commands};
 use zabsim_simulator::RunContext;
 use zabsim_types::run::Verdict;
+use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -17,7 +18,7 @@ pub(super) struct Arguments {
     file: PathBuf,
 }
 
-pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let run = SavedRun::read(&arguments.file, Execution::ALLOWED)?;
     run.warn_of_real_writes(output);
     if run.is_from_test()
@@ -57,7 +58,7 @@ pub(super) fn replay(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         Rerun::Diverged { finished, reason } => (finished, reason),
     };
     if let Some(problem) = zabsim_simulator::machine::take_problem() {
-        return Err(format!(
+        return Err(error!(
             "a problem of this machine stopped the run: {problem}"
         ));
     }
@@ -97,7 +98,7 @@ fn replay_test(
     failure: &CargoFailure,
     run: &SavedRun,
     output: &mut Output<'_>,
-) -> Result<u8, String> {
+) -> Result<u8, Error> {
     let saved = &run.report;
     let (_, now) = failure.run(&failure.record, &saved.trace_hash)?;
     let (hash, events, verdict) = (&now.trace_hash, now.events, now.verdict.word());

@@ -15,6 +15,7 @@ use zabsim_driver::outputs::{self, Kind};
 use zabsim_format::format::time_span_us;
 use zabsim_format::library::has_extension;
 use zabsim_reports::Scene;
+use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -48,13 +49,14 @@ pub(super) struct Arguments {
     execution: Execution,
 }
 
-fn parse_phase(name: &str) -> Result<Scene, String> {
+fn parse_phase(name: &str) -> Result<Scene, Error> {
     let mut parts = Scene::ALL.into_iter();
     let part = parts.find(|part| part.name() == name);
     part.ok_or_else(|| {
         let names = Scene::ALL.map(Scene::name).join(", ");
         format!("unknown phase; expected one of {names}")
     })
+    .map_err(Error::from)
 }
 
 /// The output formats.
@@ -103,7 +105,7 @@ enum Source {
     Campaign(PathBuf),
 }
 
-pub(super) fn report(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn report(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let Arguments {
         path, format, out, ..
     } = arguments;
@@ -151,7 +153,7 @@ fn resolve_within(campaign_dir: &Path, named: &str) -> Option<PathBuf> {
 }
 
 /// Determines whether `path` is a saved run or a campaign.
-fn identify_source(path: &Path, execution: Execution) -> Result<Source, String> {
+fn identify_source(path: &Path, execution: Execution) -> Result<Source, Error> {
     let saved = || Ok(Source::Run(Box::new(SavedRun::read(path, execution)?)));
     if !path.is_dir() {
         let is_journal = has_extension(path, "jsonl");
@@ -166,17 +168,19 @@ fn identify_source(path: &Path, execution: Execution) -> Result<Source, String> 
     match (contains("run.json"), journal.exists() || contains(SUMMARY)) {
         (true, false) => saved(),
         (false, true) => Ok(Source::Campaign(journal)),
-        (true, true) => Err(format!(
-            "{0} contains both a run and a campaign\nhint: pass {0}/run.json or {0}/{SUMMARY}",
-            path.display()
-        )),
+        (true, true) => Err(
+            error!("{} contains both a run and a campaign", path.display()).hint(format!(
+                "pass {0}/run.json or {0}/{SUMMARY}",
+                path.display()
+            )),
+        ),
         // The run hung or aborted, so it has no report. `SavedRun::read` fails with a message that
         // explains what to do.
         (false, false) if lacks_report(path) => saved(),
-        (false, false) => Err(format!(
-            "{} contains neither a saved run (run.json) nor a campaign ({SUMMARY})\n\
-             hint: pass the --out directory of `zabsim run` or `zabsim campaign`",
+        (false, false) => Err(error!(
+            "{} contains neither a saved run (run.json) nor a campaign ({SUMMARY})",
             path.display()
-        )),
+        )
+        .hint("pass the --out directory of `zabsim run` or `zabsim campaign`")),
     }
 }

@@ -22,6 +22,7 @@ use zabsim_runner::saving::{Kept, save};
 use zabsim_simulator::account::Conclusion;
 use zabsim_simulator::{declares_claims, parse_seeds, seed_text, unchecked_lock};
 use zabsim_types::run::Verdict;
+use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -74,7 +75,7 @@ pub(super) struct Arguments {
     verbose: bool,
 }
 
-pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let name = arguments.name.to_string_lossy();
     let mut scenario = super::survey::load(&arguments.name, output)?;
     inject_bugs(&mut scenario, &arguments.bugs)?;
@@ -90,11 +91,11 @@ pub(super) fn run(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, 
     }
     let corpus = arguments.corpus.as_deref().map(Corpus::read).transpose()?;
     if corpus.is_some() && !scenario.generate_all {
-        return Err(format!(
-            "--corpus requires a fully generated scenario, and {} is not one\n\
-             hint: run `swarm`, or omit --corpus",
+        return Err(error!(
+            "--corpus requires a fully generated scenario, and {} is not one",
             name
-        ));
+        )
+        .hint("run `swarm`, or omit --corpus"));
     }
     let threads = arguments.jobs.map_or(1, NonZeroUsize::get);
     let test = ScenarioTest {
@@ -115,7 +116,7 @@ fn run_one(
     arguments: &Arguments,
     test: &ScenarioTest,
     output: &mut Output<'_>,
-) -> Result<u8, String> {
+) -> Result<u8, Error> {
     let scenario = &test.scenario;
     let seed = options::seed(arguments.seed.as_deref(), scenario)?;
     if let Some(dir) = &arguments.out {
@@ -183,14 +184,11 @@ fn run_one(
             None => String::new(),
         });
     }
-    errors.iter().for_each(|error| output.error(error));
+    errors.iter().for_each(|error| output.error(&**error));
     Ok(match result.outcome {
         Outcome::Skipped(skip) => results::report_skipped(&skip, output),
         Outcome::Failed(failure) if failure.reason != Reason::Violation => {
-            output.error(&format!(
-                "{}\nhint: pass --verbose to see its output",
-                failure.summary
-            ));
+            output.error(error!("{}", failure.summary).hint("pass --verbose to see its output"));
             1
         }
         _ => exit_code(&finished).max(u8::from(!errors.is_empty())),
@@ -204,12 +202,12 @@ pub(super) fn require_out_dir(
     scenario: &Scenario,
     seed: u64,
     force: bool,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     run_directory::require_replaceable(dir, scenario.has_processes())?;
     match overwrite_error(dir, &scenario.plan.name, &seed_text(seed)) {
-        Some(reason) if !force => Err(format!(
-            "{reason}\nhint: choose another directory with --out, or pass --force"
-        )),
+        Some(reason) if !force => {
+            Err(error!("{reason}").hint("choose another directory with --out, or pass --force"))
+        }
         _ => Ok(()),
     }
 }

@@ -36,7 +36,7 @@ use zabsim_support::require_contained;
 use zabsim_types::behavior::Location;
 use zabsim_types::recording::Recording;
 use zabsim_types::run::{CheckKind, RUN_SCHEMA, RunReport};
-use zabsim_types::{ProcessId, SessionId, Time, Zxid};
+use zabsim_types::{Error, ProcessId, SessionId, Time, Zxid, error};
 
 /// The `scenario_toml` of a run that a test saved through `zabsim::check`.
 const TEST_SCENARIO: &str = "";
@@ -127,7 +127,7 @@ impl SavedRun {
     }
 
     /// Loads the run at `path`, which is a `run.json` file or its directory.
-    pub(super) fn read(path: &Path, execution: Execution) -> Result<SavedRun, String> {
+    pub(super) fn read(path: &Path, execution: Execution) -> Result<SavedRun, Error> {
         let file = match path.is_dir() {
             true => path.join("run.json"),
             false => path.to_path_buf(),
@@ -135,11 +135,13 @@ impl SavedRun {
         if lacks_report(path) {
             let (name, dir) = (path.display(), shell_word(path));
             let scenario = shell_word(path.join("scenario.toml"));
-            return Err(format!(
-                "{name} has no report, because the run hung or aborted its process (see {WHY})\n\
-                 hint: reproduce it with `zabsim run {scenario}`, or shrink it with `zabsim \
+            return Err(error!(
+                "{name} has no report, because the run hung or aborted its process (see {WHY})"
+            )
+            .hint(format!(
+                "reproduce it with `zabsim run {scenario}`, or shrink it with `zabsim \
                  shrink {dir}`"
-            ));
+            )));
         }
         reject_campaign(path)?;
         if !execution.execute {
@@ -164,7 +166,7 @@ impl SavedRun {
         if execution.execute || history.exists() {
             scenario.load_tree()?;
         }
-        let seed = parse_seed(&report.seed).map_err(|reason| format!("{name}: {reason}"))?;
+        let seed = parse_seed(&report.seed).map_err(|reason| error!("{name}: {reason}"))?;
         let inputs = match report.inputs {
             // A test saves no inputs, because only that test can execute the run again.
             Some(_) if report.scenario_toml == TEST_SCENARIO => None,
@@ -246,7 +248,10 @@ impl SavedRun {
         let by = match self.compare(&finished) {
             Ok(by) => by,
             Err(reason) => {
-                return Rerun::Diverged { finished, reason };
+                return Rerun::Diverged {
+                    finished,
+                    reason: reason.to_string(),
+                };
             }
         };
         // Keep the identifiers of the saved run, because campaign journals refer to them.
@@ -294,9 +299,9 @@ impl SavedRun {
     }
 
     /// Fails if the run came from a test. Call it for a run that does not record its test.
-    pub(super) fn require_scenario(&self) -> Result<(), String> {
+    pub(super) fn require_scenario(&self) -> Result<(), Error> {
         match self.is_from_test() {
-            true => Err(format!(
+            true => Err(error!(
                 "{}: this run was saved by a test of an earlier release, and has no script\n\
                  hint: reproduce it by running the test: {}\n\
                  hint: to verify a fix, run that test with ZABSIM_VERIFY={} instead",
@@ -333,14 +338,14 @@ impl SavedRun {
 
     /// Returns the evidence that `finished` reproduces the saved run, or a description of the
     /// difference.
-    fn compare(&self, finished: &Finished) -> Result<Evidence, String> {
+    fn compare(&self, finished: &Finished) -> Result<Evidence, Error> {
         let (saved, current) = (&self.report, &finished.report);
         if saved.trace_hash == current.trace_hash {
             return Ok(Evidence::TraceHash);
         }
         let is_cut_short = |report: &RunReport| report.violates(CheckKind::HistoryLimit);
         if is_cut_short(saved) || is_cut_short(current) {
-            return Err(format!(
+            return Err(error!(
                 "the history limit ends the run at a different point now; set \
                  {HISTORY_LIMIT_VARIABLE} to the value that it was saved with"
             ));
@@ -350,7 +355,7 @@ impl SavedRun {
             current.trace_hash, saved.trace_hash
         );
         if self.is_from_this_build() {
-            return Err(format!(
+            return Err(error!(
                 "the run diverged ({hashes}), although this build saved it"
             ));
         }
@@ -360,7 +365,7 @@ impl SavedRun {
         // Compare the counters too, because the client history may be short or empty.
         let counts = || match counts(saved) == counts(current) {
             true => Ok(()),
-            false => Err(format!(
+            false => Err(error!(
                 "{other}: {} events, saved {}",
                 current.events, saved.events
             )),
@@ -369,7 +374,7 @@ impl SavedRun {
             return counts().map(|()| Evidence::Counts);
         }
         let history = self.history().map_err(|reason| {
-            format!(
+            error!(
                 "{builds}: their trace hashes differ, and the clients' histories cannot be \
                  compared: {reason}"
             )
@@ -388,7 +393,7 @@ impl SavedRun {
             Some(at) => {
                 let time = history.events.get(at).or(again.events.get(at));
                 let time = time.map_or(String::new(), |event| format!(", at {}", event.time));
-                Err(format!(
+                Err(error!(
                     "{other}: the client histories first differ at event {}{time}",
                     at + 1
                 ))
@@ -401,11 +406,13 @@ impl SavedRun {
     }
 
     /// Reads the client history and the transaction log from `history.jsonl`.
-    fn history(&self) -> Result<znode::Recording, String> {
+    fn history(&self) -> Result<znode::Recording, Error> {
         let file = self.history_file();
         let file_error = |reason: &dyn std::fmt::Display| format!("{}: {reason}", file.display());
         let opened = File::open(&file).map_err(|error| file_error(&error))?;
-        znode::read(opened, &mut |_| {}).map_err(|fault| file_error(&fault))
+        znode::read(opened, &mut |_| {})
+            .map_err(|fault| file_error(&fault))
+            .map_err(Error::from)
     }
 
     /// Reruns the run and records at most `events_max` events around `focus`. Also returns the
@@ -427,7 +434,7 @@ impl SavedRun {
 
     /// Reads the saved recording and the period that its steps cover. A test saves its recording
     /// uncompressed, in another file.
-    fn saved_recording(&self) -> Result<Option<(Recording, Option<StepWindow>)>, String> {
+    fn saved_recording(&self) -> Result<Option<(Recording, Option<StepWindow>)>, Error> {
         if !self.is_from_test() {
             return saved_recording::read(
                 &self.file.with_file_name(saved_recording::FILE),
@@ -448,7 +455,7 @@ impl SavedRun {
                 (None, Some(reason.to_string()))
             }
             Ok(saved) => (saved, remark),
-            Err(reason) => (None, remark.or(Some(reason))),
+            Err(reason) => (None, remark.or(Some(reason.to_string()))),
         };
         let (history, log, settings) = match self.history() {
             Ok(read) => (read.events, read.log, read.settings),
@@ -515,20 +522,19 @@ pub(super) fn lacks_report(dir: &Path) -> bool {
 }
 
 /// Fails if `dir` is a campaign's directory, with a message that points to its saved runs.
-pub(super) fn reject_campaign(dir: &Path) -> Result<(), String> {
+pub(super) fn reject_campaign(dir: &Path) -> Result<(), Error> {
     if !dir.join(JOURNAL).exists() {
         return Ok(());
     }
     let name = dir.display();
-    Err(format!(
-        "{name} is a campaign directory\nhint: pass one of the saved runs in {name}/failures/"
-    ))
+    Err(error!("{name} is a campaign directory")
+        .hint(format!("pass one of the saved runs in {name}/failures/")))
 }
 
-fn read_report(file: &Path) -> Result<RunReport, String> {
+fn read_report(file: &Path) -> Result<RunReport, Error> {
     let name = file.display();
     let text = read_bounded(file, RUN_BYTES_MAX, "saved run")
-        .map_err(|reason| format!("{name}: {reason}"))?;
+        .map_err(|reason| error!("{name}: {reason}"))?;
     let value = json::document(&text).map_err(|error| {
         let cut = if error.is_eof() {
             " (the file seems truncated)"
@@ -540,23 +546,23 @@ fn read_report(file: &Path) -> Result<RunReport, String> {
     match value.get("schema").and_then(serde_json::Value::as_u64) {
         Some(schema) if schema == u64::from(RUN_SCHEMA) => {}
         Some(schema) => {
-            return Err(format!(
-                "{name}: saved with schema {schema}; this build reads schema {RUN_SCHEMA}\n\
-                 hint: open it with the version of zabsim that saved it"
-            ));
+            return Err(error!(
+                "{name}: saved with schema {schema}; this build reads schema {RUN_SCHEMA}"
+            )
+            .hint("open it with the version of zabsim that saved it"));
         }
-        None => return Err(format!("{name}: not a saved run: it has no `schema`")),
+        None => return Err(error!("{name}: not a saved run: it has no `schema`")),
     }
     let mut report = serde_json::from_value(value)
-        .map_err(|error| format!("{name}: not a saved run: {error}"))?;
+        .map_err(|error| error!("{name}: not a saved run: {error}"))?;
     zabsim_reports::upgrade(&mut report);
     Ok(report)
 }
 
 /// Returns the recording of a run from [`SavedRun::recorded`].
-pub(super) fn recording_of(finished: &Finished) -> Result<&Recording, String> {
+pub(super) fn recording_of(finished: &Finished) -> Result<&Recording, Error> {
     let recording = finished.recording.as_ref();
-    recording.ok_or_else(|| "the run has no recording".to_string())
+    recording.ok_or_else(|| "the run has no recording".into())
 }
 
 /// Returns the one-sentence description of the violated check, if any.

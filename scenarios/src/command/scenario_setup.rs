@@ -7,6 +7,7 @@ use zabsim_campaign::CampaignScenario;
 use zabsim_format::format::{Scenario, bug_named};
 use zabsim_simulator::find_servers;
 use zabsim_simulator::spec::{Action, Fault, Plan, RealServerSettings, ServerProgram};
+use zabsim_types::Error;
 
 /// The options with which a campaign or search prepares a scenario for its workers.
 pub(super) struct WorkerSetup<'a> {
@@ -24,7 +25,7 @@ impl WorkerSetup<'_> {
         &self,
         name: &OsStr,
         output: &mut Output<'_>,
-    ) -> Result<CampaignScenario, String> {
+    ) -> Result<CampaignScenario, Error> {
         let mut scenario = survey::load(name, output)?;
         let name = name.to_string_lossy().into_owned();
         inject_bugs(&mut scenario, self.bugs)?;
@@ -46,7 +47,7 @@ impl WorkerSetup<'_> {
 }
 
 /// Adds the bugs with these IDs or aliases to those that the scenario already injects.
-pub(super) fn inject_bugs(scenario: &mut Scenario, names: &[String]) -> Result<(), String> {
+pub(super) fn inject_bugs(scenario: &mut Scenario, names: &[String]) -> Result<(), Error> {
     for name in names {
         scenario.plan.bugs = scenario.plan.bugs.with(bug_named(name)?);
     }
@@ -58,7 +59,7 @@ pub(super) fn inject_bugs(scenario: &mut Scenario, names: &[String]) -> Result<(
 pub(super) fn select_servers(
     scenario: &mut Scenario,
     zookeeper: Option<&str>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let real_server = &mut scenario.plan.ensemble.real_servers;
     if let Some(home) = zookeeper {
         let program = ServerProgram::ZooKeeper(home.to_string());
@@ -107,7 +108,11 @@ pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
     let tree_warnings = loaded.map_or(Vec::new(), |loaded| {
         [
             loaded.warnings.clone(),
-            scenario.tree_conflicts(loaded.start.tree()),
+            scenario
+                .tree_conflicts(loaded.start.tree())
+                .iter()
+                .map(Error::to_string)
+                .collect(),
         ]
         .concat()
     });

@@ -15,6 +15,7 @@ use zabsim_campaign::{CampaignScenario, DEFAULT_DURATION, remove_passed_search, 
 use zabsim_format::library::GENERATOR;
 use zabsim_simulator::parse_seed;
 use zabsim_types::run::Verdict;
+use zabsim_types::{Error, error};
 
 /// The parent of the numbered directories that searches use without `--out`.
 const DEFAULT_PARENT: &str = "searches";
@@ -57,7 +58,7 @@ pub(super) struct Arguments {
     json: bool,
 }
 
-pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let duration = arguments.duration.as_deref();
     let duration = duration
         .map(|text| positive_duration("--for", text))
@@ -110,7 +111,7 @@ pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
 fn load_scenario(
     arguments: &Arguments,
     output: &mut Output<'_>,
-) -> Result<CampaignScenario, String> {
+) -> Result<CampaignScenario, Error> {
     let setup = WorkerSetup {
         bugs: &arguments.bugs,
         zookeeper: arguments.zookeeper.as_deref(),
@@ -122,10 +123,10 @@ fn load_scenario(
 
 /// Creates the output directory and returns its path. If `out` is given, it must be new or empty.
 /// Otherwise uses the first unused numbered directory in [`DEFAULT_PARENT`].
-fn create_directory(out: Option<&Path>) -> Result<PathBuf, String> {
+fn create_directory(out: Option<&Path>) -> Result<PathBuf, Error> {
     let cannot_use = |path: &Path, reason: &dyn std::fmt::Display| {
         let path = path.display();
-        format!("cannot use {path}: {reason}\nhint: choose another directory with --out")
+        error!("cannot use {path}: {reason}").hint("choose another directory with --out")
     };
     let dir = out.unwrap_or(Path::new(DEFAULT_PARENT));
     if dir.to_str().is_none() {

@@ -28,7 +28,7 @@ use zabsim_serve::{RECORD_BYTES_MAX, Ready, ServeEvent, drive, tree};
 use zabsim_simulator::{ExternalSettings, Live, RecordedInputs};
 use zabsim_support::clock;
 use zabsim_types::run::{CheckKind, Class, Finding, RunReport, Verdict};
-use zabsim_types::{Time, diagnosis};
+use zabsim_types::{Error, Time, diagnosis, error};
 
 /// The default for `--out`.
 const DEFAULT_OUT_DIR: &str = "zabsim-serve";
@@ -113,12 +113,12 @@ fn requirement(name: &str) -> Result<Requirement, &'static str> {
 }
 
 /// Loads the SASL accounts and TLS certificates that `--jaas` and `--tls` name.
-fn load_security(arguments: &Arguments) -> Result<Security, String> {
+fn load_security(arguments: &Arguments) -> Result<Security, Error> {
     let mut settings = Settings::default();
     settings.jaas.clone_from(&arguments.jaas);
     settings.tls.clone_from(&arguments.tls);
     settings.require.clone_from(&arguments.require);
-    Security::load(&settings).map_err(|error| error.to_string())
+    Security::load(&settings).map_err(|error| error!("{error}"))
 }
 
 /// The scenario being served and the directory that its run is saved to.
@@ -133,7 +133,7 @@ struct ServedRun<'a> {
 
 impl ServedRun<'_> {
     /// Saves the run, with `replay` as the command that reproduces it. Returns the directory.
-    fn save(&self, finished: &mut Finished, output: &mut Output<'_>) -> Result<PathBuf, String> {
+    fn save(&self, finished: &mut Finished, output: &mut Output<'_>) -> Result<PathBuf, Error> {
         let dir = self.choose_dir(output);
         finished.report.reproduce = format!("cargo run --release -- replay {}", shell_word(&dir));
         finished.note_remaining_credentials();
@@ -164,7 +164,7 @@ impl ServedRun<'_> {
         &self,
         recorded: RecordedInputs,
         output: &mut Output<'_>,
-    ) -> Result<(Finished, PathBuf), String> {
+    ) -> Result<(Finished, PathBuf), Error> {
         let options = RunSettings {
             input: Some(InputSource::Recorded(recorded)),
             ..RunSettings::default()
@@ -179,11 +179,11 @@ impl ServedRun<'_> {
     }
 }
 
-pub(super) fn serve(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn serve(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     // The Python package stops its ensemble with SIGINT, even in a job that ignores that signal.
     if arguments.until_stdin_closes && output.is_binary {
         signal_hook::flag::register(signal_hook::consts::SIGINT, std::sync::Arc::default())
-            .map_err(|error| format!("cannot install signal handlers: {error}"))?;
+            .map_err(|error| error!("cannot install signal handlers: {error}"))?;
     }
     let stop = output.stop()?;
     if arguments.until_stdin_closes {
@@ -198,7 +198,7 @@ pub(super) fn serve(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
 }
 
 /// Serves until `stop` is set, the time limit passes or the run ends.
-fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let began = clock::now();
     let duration = arguments
         .duration
@@ -321,7 +321,7 @@ fn serve_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> R
                             checked = Some((finished, dir));
                         }
                         Err(reason) => {
-                            output.error(&reason);
+                            output.error(reason.clone());
                             failure = Some(reason);
                         }
                     }
@@ -365,13 +365,13 @@ fn read_tree(
     arguments: &Arguments,
     scenario: &mut Scenario,
     output: &mut Output<'_>,
-) -> Result<tree::Nodes, String> {
+) -> Result<tree::Nodes, Error> {
     if let Some(path) = &arguments.tree {
         if zabsim_format::format::is_tree_file(path) {
             scenario.tree = None;
             return tree::read(path, scenario.plan.ensemble.rules.frame_bytes_max);
         }
-        let invalid = || format!("{}: the path is not valid UTF-8", path.display());
+        let invalid = || error!("{}: the path is not valid UTF-8", path.display());
         scenario.tree = Some(path.to_str().ok_or_else(invalid)?.to_owned());
     }
     if let Some(loaded) = scenario.load_tree()? {
@@ -431,7 +431,7 @@ fn print_report(
     dir: &Path,
     is_json: bool,
     output: &mut Output<'_>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     if is_json {
         output.print_json(&json(finished)?);
         return Ok(());
@@ -447,22 +447,20 @@ fn initial_configuration(
     arguments: &Arguments,
     plan: &zabsim_simulator::spec::Plan,
     addresses: &[SocketAddr],
-) -> Result<String, String> {
+) -> Result<String, Error> {
     if let Some(bad) = arguments.advertise.iter().find(|text| !is_address(text)) {
-        return Err(format!(
-            "invalid address {bad:?} for --advertise\nhint: use HOST:PORT"
-        ));
+        return Err(error!("invalid address {bad:?} for --advertise").hint("use HOST:PORT"));
     }
     let advertised: Vec<String> = match arguments.advertise.as_slice() {
         [] => addresses.iter().map(SocketAddr::to_string).collect(),
         given if given.len() == addresses.len() => given.to_vec(),
         given => {
-            return Err(format!(
-                "--advertise lists {} addresses for {} servers\n\
-                 hint: list one address per server, in order",
+            return Err(error!(
+                "--advertise lists {} addresses for {} servers",
                 given.len(),
                 addresses.len()
-            ));
+            )
+            .hint("list one address per server, in order"));
         }
     };
     let reconfigurable = plan.clone().reconfigurable();

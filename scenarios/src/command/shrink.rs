@@ -20,6 +20,7 @@ use zabsim_runner::shrink::{
 use zabsim_runner::stored;
 use zabsim_simulator::seed_text;
 use zabsim_simulator::spec::limits::address_space_mib;
+use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -88,7 +89,7 @@ impl Failure {
     }
 }
 
-pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let watchdog = (arguments.watchdog.as_deref())
         .map(|text| options::positive_duration("--watchdog", text))
         .transpose()?;
@@ -117,12 +118,12 @@ pub(super) fn shrink(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     }
     let done = shrink_with(&failure, file, arguments.budget, &shrink_runs, output);
     match shrink_runs.broken() {
-        Some(reason) => Err(reason.to_string()),
+        Some(reason) => Err(reason.to_string().into()),
         None => done,
     }
 }
 
-fn require_new(file: &Path, arguments: &Arguments) -> Result<(), String> {
+fn require_new(file: &Path, arguments: &Arguments) -> Result<(), Error> {
     outputs::require_new(file, Kind::Shrunk, arguments.force, "file with --out")
 }
 
@@ -131,7 +132,7 @@ fn shrink_test(
     failure: &CargoFailure,
     arguments: &Arguments,
     output: &mut Output<'_>,
-) -> Result<u8, String> {
+) -> Result<u8, Error> {
     cargo_test::reject(&[
         ("--seed", arguments.seed.is_some()),
         ("--zookeeper", arguments.zookeeper.is_some()),
@@ -186,7 +187,7 @@ fn shrink_with(
     budget: u64,
     runner: &dyn Runner,
     output: &mut Output<'_>,
-) -> Result<u8, String> {
+) -> Result<u8, Error> {
     let request = Request {
         scenario: &failure.scenario,
         named: &failure.named,
@@ -256,7 +257,7 @@ fn format_summary(shrunk: &Shrunk, file: &Path, is_saved: bool) -> String {
 }
 
 /// Loads the scenario or saved run, and checks that a saved failure reproduces.
-fn load_failure(arguments: &Arguments, output: &mut Output<'_>) -> Result<Failure, String> {
+fn load_failure(arguments: &Arguments, output: &mut Output<'_>) -> Result<Failure, Error> {
     let path = Path::new(&arguments.run);
     if !path.is_dir() && !library::has_extension(path, "json") {
         let mut scenario = super::survey::load(&arguments.run, output)?;
@@ -275,32 +276,32 @@ fn load_failure(arguments: &Arguments, output: &mut Output<'_>) -> Result<Failur
         });
     }
     if arguments.seed.is_some() {
-        return Err(format!(
-            "{} is a saved run, which has its own seed\nhint: omit --seed, or pass a scenario",
-            path.display()
-        ));
+        return Err(
+            error!("{} is a saved run, which has its own seed", path.display())
+                .hint("omit --seed, or pass a scenario"),
+        );
     }
     if arguments.zookeeper.is_some() {
-        return Err(format!(
-            "{} is a saved run, which has its own servers\n\
-             hint: omit --zookeeper, or pass a scenario",
+        return Err(error!(
+            "{} is a saved run, which has its own servers",
             path.display()
-        ));
+        )
+        .hint("omit --zookeeper, or pass a scenario"));
     }
     if arguments.warm_up {
-        return Err(format!(
-            "{} is a saved run, which has its own scenario\n\
-             hint: omit --warm-up, or pass a scenario",
+        return Err(error!(
+            "{} is a saved run, which has its own scenario",
             path.display()
-        ));
+        )
+        .hint("omit --warm-up, or pass a scenario"));
     }
     if lacks_report(path) {
         let file = path.join("scenario.toml");
         let name = file.display().to_string();
         let scenario = library::find_named(file.as_os_str()).map_err(|error| error.to_string())?;
-        let seed = scenario.seed.ok_or(format!(
-            "{name} has no seed\nhint: pass that file as the scenario, with --seed"
-        ))?;
+        let seed = scenario.seed.ok_or(
+            error!("{name} has no seed").hint("pass that file as the scenario, with --seed"),
+        )?;
         return Ok(Failure {
             named: scenario.plan.name.clone(),
             scenario,
@@ -313,23 +314,25 @@ fn load_failure(arguments: &Arguments, output: &mut Output<'_>) -> Result<Failur
     run.warn_of_real_writes(output);
     run.require_scenario()?;
     if run.has_external_clients() {
-        return Err(format!(
-            "{}: cannot shrink a run with external clients\n\
-             hint: `zabsim explain {}` describes the failure",
-            run.file.display(),
+        return Err(error!(
+            "{}: cannot shrink a run with external clients",
+            run.file.display()
+        )
+        .hint(format!(
+            "`zabsim explain {}` describes the failure",
             shell_word(path)
-        ));
+        )));
     }
     // A run that another build saved may diverge on this build. That is acceptable if the run still
     // fails in the same way.
     if let Rerun::Diverged { finished, reason } = run.rerun(run.with_programs(Default::default()))
         && (run.is_from_this_build() || !stored::has_same_failure(&run.report, &finished.report))
     {
-        return Err(format!(
-            "{}: cannot reproduce the saved failure: {reason}\n\
-             hint: shrink it with the build that saved it",
+        return Err(error!(
+            "{}: cannot reproduce the saved failure: {reason}",
             run.file.display()
-        ));
+        )
+        .hint("shrink it with the build that saved it"));
     }
     Ok(Failure {
         named: run.report.scenario.clone(),

@@ -13,6 +13,7 @@ use zabsim_format::format::Scenario;
 use zabsim_runner::run::commands;
 use zabsim_simulator::ProgramSpec;
 use zabsim_simulator::spec::Expectation;
+use zabsim_types::{Error, error};
 
 /// The variables for the executable, its directory, and the search path of the libraries.
 type Names = [&'static str; 3];
@@ -105,7 +106,7 @@ fn detach_list(list: &mut String, names: Names, is_installed: fn(&str) -> bool) 
 }
 
 /// Makes a failure run the current code with this checkout's toolchain.
-pub(super) fn use_current(scenario: &mut Scenario) -> Result<(), String> {
+pub(super) fn use_current(scenario: &mut Scenario) -> Result<(), Error> {
     // Returns `None` if the scenario lacks the variables, or if an adapter has set them.
     let has_usable_record = |[name, ..]: Names| {
         let record = scenario.variables.get(name)?.files.paths.first()?;
@@ -113,9 +114,10 @@ pub(super) fn use_current(scenario: &mut Scenario) -> Result<(), String> {
         env::var_os(name).is_none().then_some(is_usable)
     };
     if has_usable_record(JAVA) == Some(false) {
-        return Err("the JDK and class path of this checkout are unknown\n\
-                    hint: run any @ZabsimTest here first, or call zabsim.Regressions.verify"
-            .into());
+        return Err(
+            error!("the JDK and class path of this checkout are unknown")
+                .hint("run any @ZabsimTest here first, or call zabsim.Regressions.verify"),
+        );
     }
     if has_usable_record(PYTHON).is_some_and(|it| !it || env::var_os("VIRTUAL_ENV").is_some()) {
         use_python_of_shell(scenario)?;
@@ -124,7 +126,7 @@ pub(super) fn use_current(scenario: &mut Scenario) -> Result<(), String> {
 }
 
 /// Uses the active virtual environment, or the one that contains this command, or the `PATH`.
-fn use_python_of_shell(scenario: &mut Scenario) -> Result<(), String> {
+fn use_python_of_shell(scenario: &mut Scenario) -> Result<(), Error> {
     let list = |name| Vec::from_iter(env::var_os(name).iter().flat_map(env::split_paths));
     let command = env::current_exe().unwrap_or_default();
     let own = (command.parent()).filter(|it| it.with_file_name("pyvenv.cfg").exists());
@@ -132,7 +134,7 @@ fn use_python_of_shell(scenario: &mut Scenario) -> Result<(), String> {
     let directory = (active.chain(own.map(PathBuf::from)).chain(list("PATH")))
         .flat_map(std::path::absolute)
         .find(|it| it.join("python3").is_file())
-        .ok_or("cannot find python3\nhint: activate the project's virtual environment")?;
+        .ok_or(error!("cannot find python3").hint("activate the project's virtual environment"))?;
     let libraries = list("PYTHONPATH").into_iter().flat_map(std::path::absolute);
     let values = [
         literal(&directory.join("python3")),
@@ -152,7 +154,7 @@ fn use_python_of_shell(scenario: &mut Scenario) -> Result<(), String> {
 }
 
 /// Replaces the test binary of Go hosts, which is missing or as old as the last `go test`.
-fn use_current_go_test(scenario: &mut Scenario) -> Result<(), String> {
+fn use_current_go_test(scenario: &mut Scenario) -> Result<(), Error> {
     let mut current = env::var_os("ZABSIM_GO_BINARY").map(PathBuf::from);
     for program in &mut scenario.programs {
         let is_go = variable(program, "ZABSIM_GO_TEST").is_some();
@@ -180,21 +182,20 @@ fn use_current_go_test(scenario: &mut Scenario) -> Result<(), String> {
 }
 
 /// Builds a package's test binary and returns its path. `flags` has one flag per line.
-fn build_go_test(package: &Path, flags: &str) -> Result<PathBuf, String> {
+fn build_go_test(package: &Path, flags: &str) -> Result<PathBuf, Error> {
     if flags.lines().any(|it| it == "-ldflags") {
         return Err(
-            "cannot build the Go test, because its -ldflags were not saved\n\
-                    hint: call zabsim.Verify from a test, and pass the flags to `go test`"
-                .into(),
+            error!("cannot build the Go test, because its -ldflags were not saved")
+                .hint("call zabsim.Verify from a test, and pass the flags to `go test`"),
         );
     }
     let binary = package.join(".zabsim/current.test");
     let failed = |reason: &str| {
-        format!(
-            "cannot build the Go test in {}: {reason}\n\
-             hint: run this command in the test's package, with `go` on the PATH",
+        error!(
+            "cannot build the Go test in {}: {reason}",
             package.display()
         )
+        .hint("run this command in the test's package, with `go` on the PATH")
     };
     // Go would leave an old binary in place if the package no longer has tests.
     _ = fs::remove_file(&binary);

@@ -4,6 +4,7 @@ use super::Output;
 use zabsim_format::library;
 use zabsim_reports::render_without_hints;
 use zabsim_runner::run::run_scenario;
+use zabsim_types::Error;
 
 /// The tour's scenario. It contains a common locking bug, so that a new user first sees zabsim
 /// detect one.
@@ -33,7 +34,7 @@ This scenario and seed reproduce the same run on any machine. What to try next:
   zabsim list                                            list scenarios, workloads, faults, checks
 ";
 
-pub(super) fn tour(output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn tour(output: &mut Output<'_>) -> Result<u8, Error> {
     let scenario = library::find(SCENARIO).map_err(|error| error.to_string())?;
     output.print(INTRODUCTION);
     let finished = run_scenario(&scenario, SCENARIO, SEED, false);

@@ -26,6 +26,7 @@ use zabsim_support::clock;
 use zabsim_types::circumstances::Acceptance;
 use zabsim_types::redaction::is_same_text;
 use zabsim_types::run::{RunReport, Verdict};
+use zabsim_types::{Error, error};
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -71,13 +72,12 @@ enum Failure {
     Test(Box<CargoFailure>),
 }
 
-pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let mut out = arguments.out.as_deref();
     if let Some(file) = out.filter(|file| outputs::exists(file)) {
-        return Err(format!(
-            "{} already exists\nhint: choose another file with --out",
-            file.display()
-        ));
+        return Err(
+            error!("{} already exists", file.display()).hint("choose another file with --out")
+        );
     }
     let fixed = arguments
         .with
@@ -145,7 +145,7 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
         {
             match outputs::write_if_missing(file, failed) {
                 Ok(()) => reproduce = format!("{command} {}", shell_word(file)),
-                Err(reason) => output.warning(&reason),
+                Err(reason) => output.warning(&reason.to_string()),
             }
         }
         match arguments.json {
@@ -183,7 +183,7 @@ fn is_saved_run(path: &Path) -> bool {
 }
 
 /// Returns the failures in a directory of failures or a campaign, or else `path` itself.
-fn expand(path: &Path) -> Result<Vec<PathBuf>, String> {
+fn expand(path: &Path) -> Result<Vec<PathBuf>, Error> {
     if !path.is_dir() || is_saved_run(path) {
         return Ok(vec![path.into()]);
     }
@@ -199,21 +199,19 @@ fn expand(path: &Path) -> Result<Vec<PathBuf>, String> {
     };
     paths.sort();
     match paths.is_empty() {
-        true => Err(format!(
-            "{} contains no failure to verify\nhint: pass a saved run, or store one with `zabsim adopt`",
-            path.display()
-        )),
+        true => Err(error!("{} contains no failure to verify", path.display())
+            .hint("pass a saved run, or store one with `zabsim adopt`")),
         false => Ok(paths),
     }
 }
 
 /// Returns the saved run of each failure. A missing one is an error, because it may not be fixed.
-fn failures_of_campaign(dir: &Path) -> Result<Vec<PathBuf>, String> {
+fn failures_of_campaign(dir: &Path) -> Result<Vec<PathBuf>, Error> {
     let hint = format!(
-        "\nhint: complete the campaign with `zabsim campaign --resume --out {}`",
+        "complete the campaign with `zabsim campaign --resume --out {}`",
         shell_word(dir)
     );
-    let summary = read_summary(&dir.join(SUMMARY)).map_err(|reason| reason + &hint)?;
+    let summary = read_summary(&dir.join(SUMMARY)).map_err(|reason| reason.hint(&hint))?;
     let failures = read_insights(dir)?
         .by_cause(summary)
         .failures
@@ -224,14 +222,14 @@ fn failures_of_campaign(dir: &Path) -> Result<Vec<PathBuf>, String> {
             .saved
             .map(|it| dir.join(it))
             .filter(|it| is_saved_run(it));
-        saved.ok_or_else(|| format!("failure {} has no saved run{hint}", failure.fingerprint))
+        saved.ok_or_else(|| error!("failure {} has no saved run", failure.fingerprint).hint(&hint))
     });
     paths.collect()
 }
 
 /// Returns the reports of a campaign's runs whose other failures have no group of their own. A
 /// shrunk scenario may lack the faults that those need. Empty unless `dir` is a campaign.
-fn runs_with_unlisted_failures(dir: &Path) -> Result<BTreeSet<PathBuf>, String> {
+fn runs_with_unlisted_failures(dir: &Path) -> Result<BTreeSet<PathBuf>, Error> {
     if !journal_in(dir).exists() {
         return Ok(BTreeSet::new());
     }
@@ -250,39 +248,37 @@ fn runs_with_unlisted_failures(dir: &Path) -> Result<BTreeSet<PathBuf>, String> 
 
 /// Loads a scenario file, or a saved run. Prefers the run's shrunk scenario, whose situation has
 /// only the faults that matter.
-fn load(path: &Path, output: &mut Output<'_>) -> Result<KnownFailure, String> {
+fn load(path: &Path, output: &mut Output<'_>) -> Result<KnownFailure, Error> {
     let name = path.display();
     if path.join(MINIMAL).exists() && !path.join(WHY).exists() {
         return load(&path.join(MINIMAL), output);
     }
     if !path.is_dir() && !has_extension(path, "json") {
         let text =
-            read_bounded(path, BYTES_MAX, "scenario").map_err(|it| format!("{name}: {it}"))?;
+            read_bounded(path, BYTES_MAX, "scenario").map_err(|it| error!("{name}: {it}"))?;
         let scenario = Scenario::parse(&name.to_string(), &text).map_err(|it| it.to_string())?;
         if scenario.seed.is_none() || scenario.has_random_faults() {
-            return Err(format!(
-                "{name} is not a failure, because it does not list its seed and faults\n\
-                 hint: pass a saved run, or a file from `zabsim shrink` or `zabsim adopt`"
-            ));
+            return Err(error!(
+                "{name} is not a failure, because it does not list its seed and faults"
+            )
+            .hint("pass a saved run, or a file from `zabsim shrink` or `zabsim adopt`"));
         }
         if !scenario.plan.faults.is_empty() && remark(&text, SITUATION_REMARK).is_none() {
             output.warning(&format!(
                 "{name} records no situation, so any run counts in which its faults fire"
             ));
         }
-        return KnownFailure::of_file(scenario, &text).map_err(|it| format!("{name}: {it}"));
+        return KnownFailure::of_file(scenario, &text).map_err(|it| error!("{name}: {it}"));
     }
     let saved = SavedRun::read(path, Execution::FORBIDDEN)?;
     saved.require_scenario()?;
     if saved.report.violation.is_none() {
-        return Err(format!(
-            "{name} passed, so there is nothing to verify\nhint: pass a failed run"
-        ));
+        return Err(
+            error!("{name} passed, so there is nothing to verify").hint("pass a failed run")
+        );
     }
     if saved.has_external_clients() {
-        return Err(format!(
-            "{name}: cannot run its external clients\nhint: run their test again"
-        ));
+        return Err(error!("{name}: cannot run its external clients").hint("run their test again"));
     }
     let mut finished = saved.reopen(RunSettings::default()).finished;
     let mut scenario = saved.scenario;

@@ -4,6 +4,7 @@ use super::Output;
 use std::io::BufReader;
 use std::path::PathBuf;
 use zabsim_campaign::{TestFailure, serve_sharing};
+use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -18,7 +19,7 @@ pub(super) struct Arguments {
     plant: Vec<TestFailure>,
 }
 
-pub(super) fn worker(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn worker(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     if let Some(mib) = arguments.memory_mib {
         limit_memory(mib)?;
     }
@@ -30,7 +31,7 @@ pub(super) fn worker(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
 
 /// Limits the worker's address space, so that a runaway run crashes only its own process.
 #[cfg(target_os = "linux")]
-fn limit_memory(mib: u64) -> Result<(), String> {
+fn limit_memory(mib: u64) -> Result<(), Error> {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let hard_limit = getrlimit(Resource::As).maximum;
     let wanted = mib.saturating_mul(1 << 20);
@@ -39,12 +40,12 @@ fn limit_memory(mib: u64) -> Result<(), String> {
         maximum: hard_limit,
     };
     setrlimit(Resource::As, limit)
-        .map_err(|error| format!("cannot limit the memory to {mib} MiB: {error}"))
+        .map_err(|error| error!("cannot limit the memory to {mib} MiB: {error}"))
 }
 
 /// Workers have no memory limit on other systems. macOS rejects an `RLIMIT_AS` below the address
 /// space that it has already reserved, which is hundreds of GiB.
 #[cfg(not(target_os = "linux"))]
-fn limit_memory(_mib: u64) -> Result<(), String> {
+fn limit_memory(_mib: u64) -> Result<(), Error> {
     Ok(())
 }

@@ -6,6 +6,7 @@ use std::num::NonZeroUsize;
 use std::time::Duration;
 use zabsim_campaign::{CampaignScenario, parse_scenario};
 use zabsim_simulator::spec::limits::address_space_mib;
+use zabsim_types::{Error, error};
 
 /// Upper limit for `--jobs`. A larger value is probably a typo.
 const JOBS_MAX: usize = 1_024;
@@ -38,17 +39,18 @@ pub(super) struct WorkerArguments {
 
 impl WorkerArguments {
     /// Returns the number of worker processes.
-    pub(super) fn jobs(&self) -> Result<usize, String> {
+    pub(super) fn jobs(&self) -> Result<usize, Error> {
         match self.jobs.map_or_else(cores, NonZeroUsize::get) {
             jobs @ ..=JOBS_MAX => Ok(jobs),
-            jobs => Err(format!(
-                "invalid value {jobs} for --jobs\nhint: use at most {JOBS_MAX}"
-            )),
+            jobs => {
+                Err(error!("invalid value {jobs} for --jobs")
+                    .hint(format!("use at most {JOBS_MAX}")))
+            }
         }
     }
 
     /// Returns the wall-clock limit of one run of any of `scenarios`.
-    pub(super) fn watchdog(&self, scenarios: &[CampaignScenario]) -> Result<Duration, String> {
+    pub(super) fn watchdog(&self, scenarios: &[CampaignScenario]) -> Result<Duration, Error> {
         let mut parsed = scenarios.iter().flat_map(parse_scenario);
         match &self.watchdog {
             Some(text) => positive_duration("--watchdog", text),
@@ -64,7 +66,7 @@ impl WorkerArguments {
 
     /// Returns the total time limit for shrinking, which is zero with `--no-shrink`. `duration` is
     /// the value of `--for`, which the default must not exceed by much.
-    pub(super) fn shrink_for(&self, duration: Option<Duration>) -> Result<Duration, String> {
+    pub(super) fn shrink_for(&self, duration: Option<Duration>) -> Result<Duration, Error> {
         let (shortest, longest) = (Duration::from_secs(10), Duration::from_secs(5 * 60));
         match &self.shrink_for {
             _ if self.no_shrink => Ok(Duration::ZERO),

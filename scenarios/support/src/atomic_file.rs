@@ -4,12 +4,14 @@
 use std::fs;
 use std::path::Path;
 use zabsim_driver::outputs;
-use zabsim_types::write_error;
+use zabsim_types::{Error, write_error};
 
 /// Atomically replaces `file` with `text`. The error names the file.
-pub fn replace(file: &Path, text: &str) -> Result<(), String> {
+pub fn replace(file: &Path, text: &str) -> Result<(), Error> {
     replace_with(file, |part| {
-        fs::write(part, text).map_err(|error| write_error::describe(&error))
+        fs::write(part, text)
+            .map_err(|error| write_error::describe(&error))
+            .map_err(Error::from)
     })
 }
 
@@ -17,7 +19,7 @@ pub fn replace(file: &Path, text: &str) -> Result<(), String> {
 /// On failure, `file` is unchanged and the error names it.
 pub fn replace_with(
     file: &Path,
-    write: impl FnOnce(&Path) -> Result<(), String>,
-) -> Result<(), String> {
+    write: impl FnOnce(&Path) -> Result<(), Error>,
+) -> Result<(), Error> {
     outputs::replace_atomically(file, write)
 }

@@ -2,13 +2,14 @@
 
 use std::fs;
 use std::path::Path;
+use zabsim_types::{Error, error};
 
 /// Checks that reading the entries `names` of `dir`, and everything below them, stays inside `dir`.
 /// Saved runs and campaigns may come from untrusted sources. Missing entries are accepted.
 ///
 /// # Errors
 /// Fails at a symbolic link that leads out of `dir`, and at a special file such as a FIFO.
-pub fn require_contained(dir: &Path, names: &[&str]) -> Result<(), String> {
+pub fn require_contained(dir: &Path, names: &[&str]) -> Result<(), Error> {
     let Ok(root) = Path::new(".").join(dir).canonicalize() else {
         return Ok(());
     };
@@ -32,10 +33,8 @@ pub fn require_contained(dir: &Path, names: &[&str]) -> Result<(), String> {
         } else {
             "is not a regular file"
         };
-        return Err(format!(
-            "{} {problem}\nhint: if you trust its source, replace it with a copy of its contents",
-            path.display()
-        ));
+        return Err(error!("{} {problem}", path.display())
+            .hint("if you trust its source, replace it with a copy of its contents"));
     }
     Ok(())
 }

@@ -12,4 +12,4 @@ pub mod suggest;
 pub use containment::require_contained;
 
 /// Exit code for invalid usage or input.
-pub const USAGE: u8 = 2;
+pub const USAGE: u8 = zabsim_types::Error::USAGE;

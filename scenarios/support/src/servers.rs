@@ -10,6 +10,7 @@ use std::time::Duration;
 use zabsim_driver::outputs::{self, Kind};
 use zabsim_model::znode::{Recorded, Writer};
 use zabsim_model::{Options, Settings};
+use zabsim_types::{Error, error};
 
 /// How long to wait for a server to start.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -18,23 +19,19 @@ const STARTUP_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Resolves each `HOST:PORT` to its first address.
-pub fn addresses(to: &[String]) -> Result<Vec<SocketAddr>, String> {
+pub fn addresses(to: &[String]) -> Result<Vec<SocketAddr>, Error> {
     let address = |server: &String| match server.to_socket_addrs().map(|mut all| all.next()) {
         Ok(Some(address)) => Ok(address),
-        Ok(None) => Err(format!(
-            "cannot resolve {server:?} for --to\nhint: check the host name"
-        )),
-        Err(error) => Err(format!(
-            "invalid address {server:?} for --to: {error}\n\
-             hint: use HOST:PORT, as in 127.0.0.1:2181"
-        )),
+        Ok(None) => Err(error!("cannot resolve {server:?} for --to").hint("check the host name")),
+        Err(error) => Err(error!("invalid address {server:?} for --to: {error}")
+            .hint("use HOST:PORT, as in 127.0.0.1:2181")),
     };
     to.iter().map(address).collect()
 }
 
 /// Waits until a server accepts a connection and returns its index. Fails after ten seconds, or
 /// once `is_over` returns true.
-pub fn first_up(servers: &[SocketAddr], is_over: &dyn Fn() -> bool) -> Result<usize, String> {
+pub fn first_up(servers: &[SocketAddr], is_over: &dyn Fn() -> bool) -> Result<usize, Error> {
     let began = clock::now();
     loop {
         let mut refused = Vec::new();
@@ -45,10 +42,8 @@ pub fn first_up(servers: &[SocketAddr], is_over: &dyn Fn() -> bool) -> Result<us
             }
         }
         if began.elapsed() > STARTUP_TIMEOUT || is_over() {
-            return Err(format!(
-                "cannot connect to {}\nhint: start the servers, or correct the addresses in --to",
-                refused.join(", ")
-            ));
+            return Err(error!("cannot connect to {}", refused.join(", "))
+                .hint("start the servers, or correct the addresses in --to"));
         }
         std::thread::sleep(RETRY_INTERVAL);
     }
@@ -56,25 +51,26 @@ pub fn first_up(servers: &[SocketAddr], is_over: &dyn Fn() -> bool) -> Result<us
 
 /// Returns the error message for servers that are not empty. `node` is a child of the root.
 pub fn not_empty_error(node: &str) -> String {
-    format!(
-        "the servers are not empty: /{node} exists\n\
-         hint: use servers with an empty data directory; the checks assume an empty tree, and the \
-         test may delete data"
-    )
+    error!("the servers are not empty: /{node} exists")
+        .hint(
+            "use servers with an empty data directory; the checks assume an empty tree, and the \
+         test may delete data",
+        )
+        .to_string()
 }
 
 /// A writer for the history of a live ensemble's clients.
 pub type History = Writer<BufWriter<File>>;
 
 /// Fails if `out` exists, unless it is a recorded history and `force` is set.
-pub fn may_write(out: &Path, force: bool) -> Result<(), String> {
+pub fn may_write(out: &Path, force: bool) -> Result<(), Error> {
     outputs::require_new(out, Kind::History, force, "file with --out")
 }
 
 /// Creates the history file for `servers` and writes its header, if [`may_write`] allows that.
-pub fn begin_history(out: &Path, force: bool, servers: &[SocketAddr]) -> Result<History, String> {
+pub fn begin_history(out: &Path, force: bool, servers: &[SocketAddr]) -> Result<History, Error> {
     may_write(out, force)?;
-    let describe_error = |error| format!("cannot write {}: {error}", out.display());
+    let describe_error = |error| error!("cannot write {}: {error}", out.display());
     let options = Options {
         settings: Settings::zookeeper_3_9_5(),
         ..Options::default()
@@ -92,7 +88,9 @@ pub fn begin_history(out: &Path, force: bool, servers: &[SocketAddr]) -> Result<
         .write(true)
         .open(out)
         .map_err(describe_error)?;
-    Writer::begin(BufWriter::new(file), &options, Some(recorded)).map_err(describe_error)
+    Writer::begin(BufWriter::new(file), &options, Some(recorded))
+        .map_err(describe_error)
+        .map_err(Error::from)
 }
 
 #[cfg(test)]
@@ -109,7 +107,9 @@ mod tests {
         assert_eq!(first_up(&[down, up], &|| false), Ok(1));
         let error = first_up(&[down], &|| true).expect_err("the port is closed");
         assert!(
-            error.starts_with(&format!("cannot connect to {down} (")),
+            error
+                .to_string()
+                .starts_with(&format!("cannot connect to {down} (")),
             "{error}"
         );
     }
@@ -123,7 +123,10 @@ mod tests {
         );
         for wrong in ["127.0.0.1", "127.0.0.1:2181/app", ""] {
             let error = read(wrong).expect_err(wrong);
-            assert!(error.contains("use HOST:PORT"), "{wrong}: {error}");
+            assert!(
+                error.to_string().contains("use HOST:PORT"),
+                "{wrong}: {error}"
+            );
         }
     }
 }

@@ -146,5 +146,8 @@ fn a_zoo_cfg_supplies_the_servers_and_settings() {
     assert_eq!((found.voters, found.observers), (1, 1));
     assert_eq!((found.tick_ms, found.sync_limit), (2_000, 2));
     let error = parse_zoo_cfg(&format!("{text}server.4=\n")).expect_err("the address is empty");
-    assert!(error.starts_with("line 6: invalid server"), "{error}");
+    assert!(
+        error.message.starts_with("line 6: invalid server"),
+        "{error}"
+    );
 }

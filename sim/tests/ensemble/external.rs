@@ -6,7 +6,7 @@ mod record_limit;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
-use zabsim_engine::environment::external::Injected;
+use zabsim_simulator::Injected;
 use zabsim_simulator::spec::{Action, Plan, Target, Unsynced};
 use zabsim_simulator::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, Live, RunOptions, RunOutcome,
@@ -259,7 +259,7 @@ fn invalid_faults_are_rejected_before_injection() {
         let validate = |action, lasts| clients.live.validate(&action, lasts);
         assert_eq!(validate(pause(3), Some(Duration::from_secs(1))), Ok(()));
         assert_eq!(validate(flap(1_000), None), Ok(()));
-        assert!(validate(pause(9), None).is_err_and(|problem| problem.contains("s9")));
+        assert!(validate(pause(9), None).is_err_and(|problem| problem.to_string().contains("s9")));
         assert!(validate(flap(0), None).is_err());
         assert!(validate(pause(1), Some(Duration::ZERO)).is_err());
     });

@@ -635,7 +635,7 @@ fn mangled_scenarios_never_cause_a_panic() {
             }
             Err(error) => {
                 rejected += 1;
-                assert!(!error.message.is_empty() && error.file == "mangled.toml");
+                assert!(!error.message.message.is_empty() && error.file == "mangled.toml");
             }
         }
     }

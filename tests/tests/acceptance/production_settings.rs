@@ -196,7 +196,7 @@ fn each_spelling_of_a_setting_means_the_same_as_in_zookeeper() {
         "localSessionsEnabled=yes",
     ] {
         let error = parse(invalid).expect_err(invalid);
-        assert!(error.starts_with("line 6: invalid"), "{error}");
+        assert!(error.message.starts_with("line 6: invalid"), "{error}");
     }
 }
 

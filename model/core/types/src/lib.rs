@@ -46,6 +46,7 @@ mod stat;
 pub mod symptom;
 pub mod text;
 mod text_shape;
+mod user_error;
 pub mod visible;
 mod watch;
 pub mod workflow;
@@ -73,6 +74,7 @@ pub use path::{CONFIG_NODE, PathError, ZPath, parent_of, validate};
 pub use recipe_step::RecipeStep;
 pub use run::timeline;
 pub use stat::Stat;
+pub use user_error::Error;
 pub use watch::{AddWatchMode, WatcherType};
 
 /// Whether this crate was built with debug assertions. Some other crates always disable debug

@@ -72,7 +72,13 @@ impl Model {
         let initial = spec.initial.as_deref().map(parse_initial).transpose()?;
         if initial.is_some() {
             bind(&Calls::default(), object, initial.as_ref()).map_err(|input_error| {
-                InputError::new(0, input_error.what.replace("--initial", "`initial`"))
+                InputError::new(
+                    0,
+                    input_error
+                        .what
+                        .to_string()
+                        .replace("--initial", "`initial`"),
+                )
             })?;
         }
         Ok(Model {
@@ -91,7 +97,7 @@ impl Model {
                     let record = index.and_then(|index| records.get(index));
                     Unreadable {
                         write: record.map(|record| record.write),
-                        reason: input_error.what,
+                        reason: input_error.what.to_string(),
                     }
                 })
         });

@@ -3,7 +3,7 @@
 
 use crate::intake::InputError;
 use serde_json::{Map, Value};
-use zabsim_types::{ErrorCode, SessionId, ZPath, Zxid};
+use zabsim_types::{Error, ErrorCode, SessionId, ZPath, Zxid};
 
 /// A JSON object and its line number.
 #[derive(Clone, Copy)]
@@ -24,7 +24,7 @@ impl<'a> Fields<'a> {
     }
 
     /// An error at this line.
-    pub fn fail<T>(&self, what: impl Into<String>) -> Result<T, InputError> {
+    pub fn fail<T>(&self, what: impl Into<Error>) -> Result<T, InputError> {
         Err(InputError::new(self.line, what))
     }
 

@@ -9,7 +9,7 @@ use std::net::Ipv4Addr;
 use zabsim_guarantees::CommittedLog;
 use zabsim_guarantees::history_file::{EndLine, Recorded, SettingsLine, TxnLine};
 use zabsim_types::access::AccessControl;
-use zabsim_types::{ProcessId, Unaware};
+use zabsim_types::{Error, ProcessId, Unaware, error};
 
 /// The check options from the settings line, other than the servers' configuration.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -48,16 +48,14 @@ impl Metadata {
     }
 
     /// Parses the settings line. `is_first` is whether it is the file's first line, as it must be.
-    pub fn read_settings(&mut self, text: &str, is_first: bool) -> Result<(), String> {
+    pub fn read_settings(&mut self, text: &str, is_first: bool) -> Result<(), Error> {
         if self.settings.is_some() {
-            return Err(
-                "duplicate `settings` line\nhint: put all server settings on the first line".into(),
-            );
+            return Err(error!("duplicate `settings` line")
+                .hint("put all server settings on the first line"));
         }
         if !is_first {
-            return Err(
-                "misplaced `settings` line\nhint: put the server settings on the first line".into(),
-            );
+            return Err(error!("misplaced `settings` line")
+                .hint("put the server settings on the first line"));
         }
         let line: SettingsLine = parse_json(text, "invalid server settings")?;
         self.settings = Some(line.settings);
@@ -74,12 +72,12 @@ impl Metadata {
     }
 
     /// Parses a log line.
-    pub fn read_txn(&mut self, text: &str) -> Result<(), String> {
+    pub fn read_txn(&mut self, text: &str) -> Result<(), Error> {
         let line: TxnLine<'_> = parse_json(text, "invalid log transaction")?;
         let txn = line.committed.into_owned();
         let log = self.log.get_or_insert_default();
         if let Some(before) = log.txns.last().filter(|before| before.zxid >= txn.zxid) {
-            return Err(format!(
+            return Err(error!(
                 "transaction {} follows {}; the log must be in zxid order",
                 txn.zxid, before.zxid
             ));
@@ -89,7 +87,7 @@ impl Metadata {
     }
 
     /// Parses the end marker and verifies its counts. `events` is the number of events read.
-    pub fn read_end_marker(&mut self, text: &str, events: u64) -> Result<(), String> {
+    pub fn read_end_marker(&mut self, text: &str, events: u64) -> Result<(), Error> {
         let line: EndLine = parse_json(text, "invalid end marker")?;
         let transactions = self.log.as_ref().map_or(0, |log| log.txns.len() as u64);
         let counted = line.transactions.unwrap_or(0);
@@ -98,7 +96,7 @@ impl Metadata {
             ("transactions", counted, transactions),
         ] {
             if counted != found {
-                return Err(format!(
+                return Err(error!(
                     "the end marker counts {counted} {what}, but the file has {found}: lines were \
                      removed or added"
                 ));
@@ -113,8 +111,8 @@ impl Metadata {
 }
 
 /// Parses a line. `context` is the prefix of the error message.
-fn parse_json<'t, T: Deserialize<'t>>(text: &'t str, context: &str) -> Result<T, String> {
-    serde_json::from_str(text).map_err(|error| format!("{context}: {}", json_error_message(&error)))
+fn parse_json<'t, T: Deserialize<'t>>(text: &'t str, context: &str) -> Result<T, Error> {
+    serde_json::from_str(text).map_err(|error| error!("{context}: {}", json_error_message(&error)))
 }
 
 #[cfg(test)]

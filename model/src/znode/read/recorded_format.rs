@@ -8,7 +8,7 @@ use crate::intake::InputError;
 use serde_json::Value;
 use zabsim_types::{
     Acl, CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, ServerId, SessionChange,
-    SessionId, Time, WatchEvent, Xid, Zxid,
+    SessionId, Time, WatchEvent, Xid, Zxid, error,
 };
 
 impl Reader {
@@ -31,10 +31,12 @@ impl Reader {
         let time = Time(since / 1_000);
         let kind = fields.text("type")?;
         if self.lines == 1 && kind != "meta" {
-            return self.fail(format!(
-                "the first line has type `{kind}`; expected `meta`\nhint: use the complete \
-                 history, because the check needs to see each node's creation"
-            ));
+            return self.fail(
+                error!("the first line has type `{kind}`; expected `meta`").hint(
+                    "use the complete \
+                 history, because the check needs to see each node's creation",
+                ),
+            );
         }
         if kind == "meta" {
             return self.parse_meta(fields);

@@ -6,7 +6,7 @@ use crate::reference::{InitialNode, InitialTree};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use zabsim_guarantees::history_file::tree_lines::{NodeLine, TreeLine};
-use zabsim_types::Stat;
+use zabsim_types::{Error, Stat, error};
 
 /// A tree whose node lines are being read.
 pub(super) struct PartialTree {
@@ -16,18 +16,18 @@ pub(super) struct PartialTree {
 
 impl PartialTree {
     /// Parses the `tree` line.
-    pub fn begin(text: &str) -> Result<PartialTree, String> {
+    pub fn begin(text: &str) -> Result<PartialTree, Error> {
         let header: TreeLine = serde_json::from_str(text)
-            .map_err(|error| format!("invalid initial tree: {}", json_error_message(&error)))?;
+            .map_err(|error| error!("invalid initial tree: {}", json_error_message(&error)))?;
         if header.nodes > InitialTree::NODES_MAX {
-            return Err(crate::reference::InvalidTree::TooLarge.to_string());
+            return Err(crate::reference::InvalidTree::TooLarge.to_string().into());
         }
         let nodes = Vec::new();
         Ok(PartialTree { header, nodes })
     }
 
     /// Parses the next node line.
-    pub fn add(&mut self, text: &str) -> Result<(), String> {
+    pub fn add(&mut self, text: &str) -> Result<(), Error> {
         let (number, count) = (self.nodes.len() + 1, self.header.nodes);
         let invalid =
             |reason: String| format!("invalid initial node {number} of {count}: {reason}");
@@ -54,9 +54,9 @@ impl PartialTree {
     }
 
     /// Validates the nodes and builds the tree.
-    pub fn finish(self) -> Result<InitialTree, String> {
+    pub fn finish(self) -> Result<InitialTree, Error> {
         let sessions = self.header.sessions.into_iter().collect();
         InitialTree::new(self.header.zxid, sessions, self.nodes)
-            .map_err(|error| format!("invalid initial tree: {error}"))
+            .map_err(|error| error!("invalid initial tree: {error}"))
     }
 }

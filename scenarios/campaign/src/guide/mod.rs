@@ -23,26 +23,29 @@ use zabsim_format::format::{Scenario, duration_text};
 use zabsim_simulator::guide::{Choice, Planner, Strategy};
 use zabsim_simulator::spec::WarmUp;
 use zabsim_types::fault_coverage::{DISK_STEPS, FaultCoverage};
+use zabsim_types::{Error, error};
 
 /// The maximum duration of a guided scenario, in multiples of ZooKeeper's `tickTime`. A derived
 /// scenario lists all its faults, and must fit in a scenario file.
 const DURATION_TICKS_MAX: u64 = 5_000;
 
 /// Verifies that runs can be derived from the scenario with this name.
-pub(super) fn check_subject(name: &str, subject: &Scenario) -> Result<(), String> {
+pub(super) fn check_subject(name: &str, subject: &Scenario) -> Result<(), Error> {
     if !subject.has_random_faults() {
-        return Err(format!(
-            "{name} has no random faults, but a search adds faults to its runs\n\
-             hint: add `[random]` with `profile = \"standard\"`, or use `zabsim campaign`"
-        ));
+        return Err(
+            error!("{name} has no random faults, but a search adds faults to its runs")
+                .hint("add `[random]` with `profile = \"standard\"`, or use `zabsim campaign`"),
+        );
     }
     let duration_us_max = DURATION_TICKS_MAX * u64::from(subject.plan.ensemble.tick_ms) * 1_000;
     if subject.plan.safety_us > duration_us_max {
-        return Err(format!(
-            "{name} is too long to search, because each run repeats the beginning of another\n\
-             hint: reduce `duration` to at most {}, or use `zabsim campaign`",
+        return Err(error!(
+            "{name} is too long to search, because each run repeats the beginning of another"
+        )
+        .hint(format!(
+            "reduce `duration` to at most {}, or use `zabsim campaign`",
             duration_text(duration_us_max)
-        ));
+        )));
     }
     Ok(())
 }

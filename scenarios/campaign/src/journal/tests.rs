@@ -8,6 +8,7 @@ use crate::spec::CampaignScenario;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use std::collections::BTreeMap;
+use zabsim_types::Error;
 
 /// Returns a header with a placeholder scenario.
 pub(in super::super) fn spec(seeds: (u64, u64), shard: Shard) -> Header {
@@ -42,7 +43,7 @@ pub(in super::super) fn passed(seed: u64) -> RunRecord {
     }
 }
 
-fn read_lines(path: &Path) -> Result<(Vec<Entry>, Extent), String> {
+fn read_lines(path: &Path) -> Result<(Vec<Entry>, Extent), Error> {
     let mut lines = Vec::new();
     let extent = read(path, |line| {
         lines.push(line);
@@ -150,12 +151,15 @@ fn a_full_disk_is_an_error_that_names_the_file() {
     let error = journal
         .append(&Entry::Run(passed(1).into()))
         .expect_err("the disk is full");
-    assert!(error.starts_with("cannot write /dev/full: "), "{error}");
+    assert!(
+        error.to_string().starts_with("cannot write /dev/full: "),
+        "{error}"
+    );
 }
 
 /// Replaces `from` with `to` in a journal of three runs. Returns the number of lines read and
 /// the messages about damaged lines.
-fn read_edited(from: &str, to: &str) -> Result<(usize, Vec<String>), String> {
+fn read_edited(from: &str, to: &str) -> Result<(usize, Vec<String>), Error> {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join(JOURNAL);
     let mut journal =
@@ -216,15 +220,18 @@ fn a_missing_header_or_unknown_schema_is_reported_with_its_line() {
         ("\"charter\"", "\"chapter\"", ":1: invalid journal line"),
     ] {
         let error = read_edited(from, to).expect_err(named);
-        assert!(error.contains(named), "{error}");
+        assert!(error.to_string().contains(named), "{error}");
     }
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join(JOURNAL);
     let run = serde_json::to_string(&Entry::Run(passed(1).into())).expect("valid JSON");
     std::fs::write(&path, run + "\n").expect("the write succeeds");
     let error = read_lines(&path).expect_err("no header");
-    assert!(error.contains("missing header"), "{error}");
+    assert!(error.to_string().contains("missing header"), "{error}");
     std::fs::write(&path, "process,type,f,value\n").expect("the write succeeds");
     let error = read_lines(&path).expect_err("not a journal");
-    assert!(error.contains(":1: invalid journal line"), "{error}");
+    assert!(
+        error.to_string().contains(":1: invalid journal line"),
+        "{error}"
+    );
 }

@@ -15,6 +15,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
 use zabsim_simulator::NOT_EXERCISED;
+use zabsim_types::Error;
 
 /// The schemas whose campaigns may have results outside the journal.
 const SCHEMAS_WITH_FILES: Range<u32> = 3..6;
@@ -80,7 +81,7 @@ impl Upgrade<'_> {
         }
     }
 
-    pub(super) fn header(&mut self, header: &mut Header) -> Result<(), String> {
+    pub(super) fn header(&mut self, header: &mut Header) -> Result<(), Error> {
         let marks = &mut header.probes;
         let first = marks.iter().take_while(|it| !is_subject_mark(it)).count();
         self.subject_marks = first..marks.len();

@@ -7,6 +7,7 @@ use super::*;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use std::io::Write;
+use zabsim_types::Error;
 use zabsim_types::campaign::Summary;
 use zabsim_types::fingerprint::Fingerprint;
 
@@ -37,7 +38,7 @@ fn without_times(mut summary: Summary) -> Summary {
     summary
 }
 
-fn merge(named: &[PathBuf], out: Option<&Path>) -> Result<Summary, String> {
+fn merge(named: &[PathBuf], out: Option<&Path>) -> Result<Summary, Error> {
     super::merge(named, out).map(|(results, _)| results.summary)
 }
 
@@ -166,7 +167,7 @@ fn invalid_and_empty_journals_are_rejected() {
     ] {
         let path = written(name, text);
         let error = merge(&[path], None).expect_err(name);
-        assert!(error.contains(reason), "{error}");
+        assert!(error.to_string().contains(reason), "{error}");
     }
     // A journal may be gzipped for archiving.
     let mut compressed = GzEncoder::new(Vec::new(), Compression::fast());
@@ -264,8 +265,11 @@ fn an_existing_output_or_a_missing_input_is_rejected() {
     let one = campaign(temp_dir.path(), "one", Shard::WHOLE, &[1]);
     let error = merge(std::slice::from_ref(&one), Some(&one))
         .expect_err("the output already has a campaign");
-    assert!(error.contains("already contains a campaign"), "{error}");
+    assert!(
+        error.to_string().contains("already contains a campaign"),
+        "{error}"
+    );
     let none = temp_dir.path().join("none");
     let error = merge(&[none], None).expect_err("the input does not exist");
-    assert!(error.contains("cannot read"), "{error}");
+    assert!(error.to_string().contains("cannot read"), "{error}");
 }

@@ -14,6 +14,7 @@ use std::io::Write;
 use std::path::Path;
 use zabsim_driver::outputs::{self, Kind};
 use zabsim_simulator::parse_seed;
+use zabsim_types::{Error, error};
 
 /// The subdirectory with the scenarios of each failure's first runs.
 const FAILED_RUNS: &str = "failed-runs";
@@ -26,7 +27,7 @@ const NO_STATES: &str = "no run reached a state at which the search could inject
 pub fn search_campaign(
     options: &SearchOptions,
     log: &mut dyn Write,
-) -> Result<(SearchSummary, CampaignEnd), String> {
+) -> Result<(SearchSummary, CampaignEnd), Error> {
     guide::check_subject(&options.scenario.name, &parse_scenario(&options.scenario)?)?;
     remove_passed_search(&options.out);
     let first = options.first_seed;
@@ -60,7 +61,7 @@ pub fn search_campaign(
     let has_failed_fast = options.fail_fast && !summary.failures.is_empty();
     summary.is_interrupted = ended.results.summary.cut_short.is_some() && !has_failed_fast;
     match ended.broken.take() {
-        Some(reason) if summary.failures.is_empty() => return Err(reason),
+        Some(reason) if summary.failures.is_empty() => return Err(reason.into()),
         // Report the failures even after an error.
         reason => ended.remarks.extend(reason),
     }
@@ -77,7 +78,7 @@ pub fn remove_passed_search(dir: &Path) {
         // Only a search is guided although its seeds have an end.
         Entry::Header(spec) if spec.is_guided && spec.seeds.last < u64::MAX => Ok(()),
         Entry::Run(run) if run.failure.is_none() => Ok(()),
-        _ => Err(String::new()),
+        _ => Err(String::new().into()),
     });
     if is_passed_search.is_ok_and(|it| it.bytes > 0 && it.damaged.is_empty())
         // The final slash follows a link to the directory.
@@ -91,12 +92,12 @@ pub fn remove_passed_search(dir: &Path) {
 }
 
 /// Builds the summary, and writes the scenarios of the failed runs under their released names.
-fn summarize(campaign: &Campaign, ended: &CampaignEnd) -> Result<SearchSummary, String> {
+fn summarize(campaign: &Campaign, ended: &CampaignEnd) -> Result<SearchSummary, Error> {
     let dir = &ended.dir;
     let write_scenario = |to: &Path, derived_file: Option<String>, seed| {
         let text = match derived_file.map(|file| dir.join(file)) {
             Some(file) => fs::read_to_string(&file)
-                .map_err(|error| format!("cannot read {}: {error}", file.display()))?,
+                .map_err(|error| error!("cannot read {}: {error}", file.display()))?,
             None => campaign
                 .generate(&campaign.spec.scenarios[0], seed)?
                 .to_toml(),

@@ -5,6 +5,7 @@ use super::objects::helm_hook;
 use super::pods::Pod;
 use crate::Result;
 use crate::node::Node;
+use zabsim_types::error;
 
 /// The kind of each reference in a variable or a volume, its path, and its key for the name.
 const REFERENCES: [(&str, &str, &str); 6] = [
@@ -111,11 +112,7 @@ fn check_references(pod: &Pod) -> Result<()> {
                 named.filter(|object| Position::of(object, false).step != Step::Before)
                 && reference.flag("optional")? != Some(true)
             {
-                return Err(reference.error(format!(
-                    "the pre-install hook {} needs the {kind} `{}`, which Helm creates only after it\n\
-                     hint: make that {kind} a pre-install hook with a lower weight",
-                    pod.owner.name, object.name
-                )));
+                return Err(reference.error(error!("the pre-install hook {} needs the {kind} `{}`, which Helm creates only after it", pod.owner.name, object.name).hint(format!("make that {kind} a pre-install hook with a lower weight"))));
             }
         }
     }

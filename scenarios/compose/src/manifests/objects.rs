@@ -12,6 +12,7 @@ use crate::{Context, Result, all_or_errors};
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use zabsim_types::error;
 
 /// The maximum number of objects.
 const OBJECTS_MAX: usize = 2_000;
@@ -134,10 +135,12 @@ impl Objects {
             .text("kind")
             .filter(|_| node.get("apiVersion").is_some())
         else {
-            return Err(node.error(
-                "this document is not a Kubernetes object\nhint: it needs `apiVersion` and `kind`; \
+            return Err(
+                node.error(error!("this document is not a Kubernetes object").hint(
+                    "it needs `apiVersion` and `kind`; \
                  render charts with `helm template`, and overlays with `kubectl kustomize`",
-            ));
+                )),
+            );
         };
         if kind.ends_with("List")
             && node
@@ -219,10 +222,10 @@ impl Objects {
                     inputs.ignore(name, "the API server's certificate");
                     Ok(IndexMap::new())
                 }
-                _ => Err(name.error(format!(
-                    "the {kind} `{}` is not in the manifests\nhint: add it to the namespace {namespace}",
-                    name.str()?
-                ))),
+                _ => Err(name.error(
+                    error!("the {kind} `{}` is not in the manifests", name.str()?)
+                        .hint(format!("add it to the namespace {namespace}")),
+                )),
             };
         };
         let mut data = object.data(inputs)?;

@@ -7,6 +7,7 @@ use crate::Result;
 use crate::node::Node;
 use crate::program_name::valid_name;
 use crate::project::Inputs;
+use zabsim_types::error;
 
 /// The maximum number of replicas of one controller.
 const REPLICAS_MAX: u32 = 50;
@@ -224,11 +225,13 @@ pub fn all<'a>(objects: &'a Objects, inputs: &Inputs) -> Result<Vec<Pod<'a>>> {
     }
     if pods.is_empty() {
         let ignored = inputs.take_warnings(&objects.root.file).concat();
-        return Err(objects.root.error(format!(
-            "the manifests create no pod\nhint: zabsim runs no operator, so it needs a StatefulSet, \
+        return Err(objects
+            .root
+            .error(error!("the manifests create no pod").hint(format!(
+                "zabsim runs no operator, so it needs a StatefulSet, \
              Deployment, Job or Pod{}{ignored}",
-            if ignored.is_empty() { "" } else { "; " }
-        )));
+                if ignored.is_empty() { "" } else { "; " }
+            ))));
     }
     Ok(pods)
 }

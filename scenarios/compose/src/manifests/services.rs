@@ -9,6 +9,7 @@ use crate::node::Node;
 use crate::project::Inputs;
 use crate::scenario::toml::inline;
 use std::net::Ipv4Addr;
+use zabsim_types::error;
 
 /// The address before that of the first Service. It is in kubeadm's default range.
 const BASE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 96, 0, 10);
@@ -166,12 +167,9 @@ impl<'a> Services<'a> {
         let mut lasting = self.0.iter().filter(|it| it.next_spec.is_some());
         match lasting.find(|it| !it.keeps_routes(old, new)) {
             None => Ok(()),
-            Some(service) => Err(new.template.error(format!(
-                "the upgrade changes whether or on which ports the Service {} reaches {}, which \
-                 is not supported\nhint: check the pod's labels and ports, or test each set of \
-                 manifests alone",
-                service.object.name, new.name
-            ))),
+            Some(service) => Err(new.template.error(error!("the upgrade changes whether or on which ports the Service {} reaches {}, which \
+                 is not supported", service.object.name, new.name).hint("check the pod's labels and ports, or test each set of \
+                 manifests alone"))),
         }
     }
 

@@ -11,6 +11,7 @@ use crate::Result;
 use crate::node::Node;
 use crate::project::Inputs;
 use crate::scenario::toml::inline;
+use zabsim_types::error;
 
 /// The time from the beginning of the faults to the rollouts.
 const START: &str = "10s";
@@ -88,8 +89,8 @@ pub fn merge<'a>(
     match all.iter().any(|it| it.0.is_changed) {
         true => Ok(all.into_iter().unzip()),
         false => Err(all[0].0.owner.node.error(
-            "the manifests in `upgrade` have the same pods as these\n\
-             hint: render them with the new image, settings or number of replicas",
+            error!("the manifests in `upgrade` have the same pods as these")
+                .hint("render them with the new image, settings or number of replicas"),
         )),
     }
 }
@@ -125,8 +126,7 @@ fn check_ensembles(pods: &[Pod]) -> Result<()> {
     match next.first().or(first.first()).filter(|_| !is_supported) {
         None => Ok(()),
         Some(pod) => Err(pod.owner.node.error(
-            "an upgrade cannot replace the ZooKeeper ensemble, or scale it from or to one server\n\
-             hint: test each set of manifests alone",
+            error!("an upgrade cannot replace the ZooKeeper ensemble, or scale it from or to one server").hint("test each set of manifests alone"),
         )),
     }
 }

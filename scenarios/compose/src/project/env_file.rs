@@ -8,6 +8,7 @@ use crate::reference::{EnvFiles, Source, Variable, join, placeholder};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use zabsim_types::error;
 
 /// Returns the variables of some files, each marked with its source. `entries` are items of
 /// `env_file` in the long syntax. References in the files prefer `lookup` to earlier definitions.
@@ -111,7 +112,7 @@ pub fn parse(path: &Path, is_raw: bool, entry: &Node, inputs: &Inputs) -> Result
                 .chars()
                 .all(|it| it.is_alphanumeric() || "_.-[]".contains(it))
         {
-            return Err(at.error("invalid variable name\nhint: write NAME=value"));
+            return Err(at.error(error!("invalid variable name").hint("write NAME=value")));
         }
         inputs.admit_copy(&at, 0)?;
         definitions.push(match parts.next() {

@@ -91,7 +91,7 @@ impl<'a> Inputs<'a> {
             .clone()
     }
 
-    pub fn warn(&self, at: &Node, message: impl Into<String>) {
+    pub fn warn(&self, at: &Node, message: impl Into<zabsim_types::Error>) {
         self.warnings
             .borrow_mut()
             .insert(at.error(message).to_string());

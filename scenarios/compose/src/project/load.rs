@@ -8,6 +8,7 @@ use crate::Result;
 use crate::node::{Node, Value};
 use crate::reference::Source;
 use std::path::{Path, PathBuf};
+use zabsim_types::error;
 
 /// Returns the override file of `file`, if it has a default name and the override file exists.
 pub fn override_of(file: &Path) -> Option<PathBuf> {
@@ -135,7 +136,7 @@ fn parse(file: &Path, at: &Node, scope: Scope) -> Result<Vec<Node>> {
     )?;
     match documents.iter().find(|document| !document.is_map()) {
         Some(other) => {
-            Err(other.error("this is not a Compose file\nhint: start it with `services:`"))
+            Err(other.error(error!("this is not a Compose file").hint("start it with `services:`")))
         }
         None => Ok(documents),
     }

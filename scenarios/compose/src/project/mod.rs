@@ -21,6 +21,7 @@ use crate::Result;
 use crate::node::{Node, Tag};
 use crate::reference::Variable;
 use std::path::{Path, PathBuf};
+use zabsim_types::error;
 
 /// The maximum number of services, which is the number of processes that a scenario allows.
 const SERVICES_MAX: usize = 1_000;
@@ -82,7 +83,8 @@ impl<'a> Project<'a> {
         services.retain(|service| service.copies > 0);
         if services.is_empty() {
             return Err(root.error(
-                "no service is enabled\nhint: add one under `services`, or set COMPOSE_PROFILES",
+                error!("no service is enabled")
+                    .hint("add one under `services`, or set COMPOSE_PROFILES"),
             ));
         }
         Ok(Project {
@@ -120,9 +122,10 @@ impl<'a> Project<'a> {
                 } else {
                     ""
                 };
-                at.error(format!(
-                    "`{name}` is not defined\nhint: add it to the top-level `{section}`{profiles}"
-                ))
+                at.error(
+                    error!("`{name}` is not defined")
+                        .hint(format!("add it to the top-level `{section}`{profiles}")),
+                )
             })
     }
 }

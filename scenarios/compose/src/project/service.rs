@@ -3,6 +3,7 @@
 use crate::Result;
 use crate::node::Node;
 use indexmap::IndexMap;
+use zabsim_types::error;
 
 /// The maximum number of copies that a scenario allows for a program.
 const COPIES_MAX: u32 = 50;
@@ -28,9 +29,10 @@ impl Service {
                 .chars()
                 .all(|it| it.is_ascii_alphanumeric() || "._-".contains(it))
         {
-            return Err(keys.error(format!(
-                "invalid service name {name:?}\nhint: use letters, digits, `.`, `_` and `-`"
-            )));
+            return Err(keys.error(
+                error!("invalid service name {name:?}")
+                    .hint("use letters, digits, `.`, `_` and `-`"),
+            ));
         }
         let image = keys.text("x-zabsim.image").or(keys.text("image"));
         let image = match (image.filter(|it| !it.is_empty()), keys.get("build")) {

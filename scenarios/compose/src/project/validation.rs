@@ -6,6 +6,7 @@ use super::keys::MAPPINGS;
 use crate::Result;
 use crate::node::{Node, Value};
 use std::collections::BTreeSet;
+use zabsim_types::error;
 
 pub const COMPOSE: Schema = Schema {
     platform: "Compose",
@@ -19,7 +20,7 @@ pub const COMPOSE: Schema = Schema {
             "File" => "services belong under `services`, and scenario keys under `x-zabsim`",
             _ => "check its spelling and indentation; zabsim's keys belong under `x-zabsim`",
         };
-        Err(value.error(format!("unknown key `{}`\nhint: {hint}", value.key)))
+        Err(value.error(error!("unknown key `{}`", value.key).hint(hint)))
     },
 };
 

@@ -3,6 +3,7 @@
 use super::inputs::Inputs;
 use crate::Result;
 use crate::node::{Node, Value};
+use zabsim_types::error;
 
 pub type Lookup<'a> = &'a dyn Fn(&str) -> Option<Node>;
 
@@ -88,7 +89,7 @@ impl Expander<'_> {
                 let problem = problem.trim_end_matches(": ");
                 Err(self
                     .at
-                    .error(format!("{problem}\nhint: export it, or set it in .env")))
+                    .error(error!("{problem}").hint("export it, or set it in .env")))
             }
             _ => Err(self.invalid()),
         }

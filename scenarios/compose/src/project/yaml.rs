@@ -8,6 +8,7 @@ use libyaml_safer::{EventData, Parser, ScalarStyle, Scanner, TokenData};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::rc::Rc;
+use zabsim_types::error;
 
 /// The error for a file without a document.
 pub const EMPTY: &str = "the file is empty, or has only comments\n\
@@ -32,8 +33,8 @@ pub fn parse(
     // The parser panics if a block scalar ends without a line break. `event` removes this one.
     let terminated = format!("{text}\n");
     if let Some(line) = comma_after_tag(&terminated) {
-        let message =
-            "invalid YAML: a comma follows a tag\nhint: quote a value that starts with `!`";
+        let message = error!("invalid YAML: a comma follows a tag")
+            .hint("quote a value that starts with `!`");
         return Err(Node::at(file, line).error(message));
     }
     let mut parser = Parser::new();
@@ -96,7 +97,7 @@ impl Reader<'_> {
     fn event(&mut self) -> Result<EventData> {
         // The parser can still panic if `comma_after_tag` gave up, as it does at `!<a,b>`.
         let parsed = catch_unwind(AssertUnwindSafe(|| self.parser.parse()));
-        let invalid_tag = "invalid YAML\nhint: quote a value that starts with `!`";
+        let invalid_tag = error!("invalid YAML").hint("quote a value that starts with `!`");
         let parsed = parsed.map_err(|_| self.position.error(invalid_tag))?;
         let mut event = parsed.map_err(|error| {
             if let Some(mark) = error.problem_mark() {
@@ -104,7 +105,7 @@ impl Reader<'_> {
             }
             let hint = "check the quotes and the indentation, which must not use tabs";
             self.position
-                .error(format!("invalid YAML: {}\nhint: {hint}", error.problem()))
+                .error(error!("invalid YAML: {}", error.problem()).hint(hint))
         })?;
         self.position.line = event.start_mark.line as usize + 1;
         if let EventData::Scalar { value, .. } = &mut event.data
@@ -131,9 +132,9 @@ impl Reader<'_> {
             }
             EventData::Alias { anchor } => {
                 let unknown = || {
-                    node.error(format!(
-                        "unknown anchor `{anchor}`\nhint: define it before its first use"
-                    ))
+                    node.error(
+                        error!("unknown anchor `{anchor}`").hint("define it before its first use"),
+                    )
                 };
                 let original = self.anchors.get(&anchor).ok_or_else(unknown)?;
                 self.inputs.admit_copy(original, depth)?;
@@ -188,7 +189,8 @@ impl Reader<'_> {
             let mut value = self.node(&name.into(), depth)?.unwrap_or_default();
             value.line = key.line;
             if let Some(Node { line, .. }) = map.insert(name.to_string(), value) {
-                let message = format!("duplicate key `{name}`\nhint: line {line} already sets it");
+                let message =
+                    error!("duplicate key `{name}`").hint(format!("line {line} already sets it"));
                 match self.duplicates {
                     Duplicates::Refuse => return Err(key.error(message)),
                     Duplicates::KeepLast => self.inputs.warn(&key, message),

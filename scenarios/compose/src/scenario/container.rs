@@ -5,6 +5,7 @@ use super::values::{literal, literals};
 use crate::Result;
 use crate::node::Node;
 use crate::project::{Inputs, Service};
+use zabsim_types::error;
 
 /// The keys that can differ between copies.
 pub const KEYS: [&str; 11] = [
@@ -33,10 +34,10 @@ pub fn table<'a>(
     if let Some(build) = keys.get("build")
         && inputs.image(image).is_none()
     {
-        return Err(build.error(format!(
-            "the image {image} is unavailable, and zabsim does not run `build`\n\
-             hint: run `docker compose build {name}` first"
-        )));
+        return Err(build.error(
+            error!("the image {image} is unavailable, and zabsim does not run `build`")
+                .hint(format!("run `docker compose build {name}` first")),
+        ));
     }
     let mut table = keys.new_map([("image", keys.get("image").unwrap_or(keys).new_text(image))]);
     if let Some(words) = keys.get("entrypoint") {

@@ -9,6 +9,7 @@ use crate::project::{Project, Service};
 use indexmap::{IndexMap, IndexSet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use zabsim_types::error;
 
 /// Adds the names that Docker would resolve, except those that a host already has. Names are in
 /// lowercase, because lookups ignore case.
@@ -58,10 +59,11 @@ pub fn add_names(project: &Project, hosts: &Hosts, scenario: &mut Node) -> Resul
             }
             None => project.inputs.ignore(at, &format!("the name {name:?}")),
             Some(_) => {
-                return Err(at.error(format!(
-                    "another host already has the name `{name}`\n\
-                 hint: rename the service or alias; ZooKeeper's servers are s1, s2 and so on"
-                )));
+                return Err(
+                    at.error(error!("another host already has the name `{name}`").hint(
+                        "rename the service or alias; ZooKeeper's servers are s1, s2 and so on",
+                    )),
+                );
             }
         }
     }

@@ -5,6 +5,7 @@ use crate::Result;
 use crate::node::Node;
 use crate::project::{Project, Service};
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_types::error;
 
 #[derive(Default)]
 pub struct Order<'a> {
@@ -45,9 +46,10 @@ impl<'a> Order<'a> {
             };
             self.visit(dependency, project, hosts)?;
             let Some(inherited) = self.after.get(name.as_str()) else {
-                return Err(entry.error(format!(
-                    "`depends_on` has a cycle through `{name}`\nhint: remove one dependency"
-                )));
+                return Err(entry.error(
+                    error!("`depends_on` has a cycle through `{name}`")
+                        .hint("remove one dependency"),
+                ));
             };
             let waits = match entry.text("condition") {
                 None | Some("service_started") => false,

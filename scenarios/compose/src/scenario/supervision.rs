@@ -4,6 +4,7 @@ use super::values::{duration_us, literals, timeout};
 use crate::Result;
 use crate::node::Node;
 use crate::project::{Inputs, Service};
+use zabsim_types::error;
 
 /// Docker's default for both the interval and the timeout of a health check.
 const DEFAULT_US: u64 = 30_000_000;
@@ -24,13 +25,13 @@ pub fn health_check(
     program: &mut Node,
 ) -> Result<()> {
     let without_check = || match condition.filter(|_| inputs.image(&service.image).is_some()) {
-        Some(condition) if service.extension().get("ready").is_none() => {
-            Err(condition.error(format!(
-                "`{}` has no health check, so `service_healthy` cannot be met\n\
-             hint: give it a `healthcheck`, or wait for `service_started`",
+        Some(condition) if service.extension().get("ready").is_none() => Err(condition.error(
+            error!(
+                "`{}` has no health check, so `service_healthy` cannot be met",
                 service.name
-            )))
-        }
+            )
+            .hint("give it a `healthcheck`, or wait for `service_started`"),
+        )),
         _ => Ok(()),
     };
     let absent = service.keys.new_map([]);

@@ -8,6 +8,7 @@ use crate::Result;
 use crate::node::Node;
 use crate::program_name::valid_name;
 use crate::project::{Project, Service};
+use zabsim_types::error;
 
 pub const CLIENT_PORT: u32 = 2181;
 pub const QUORUM_PORT: u32 = 2888;
@@ -184,8 +185,8 @@ pub fn ensemble<'a>(project: &'a Project) -> Result<Vec<Server<'a>>> {
     servers.sort_by_key(|it| (it.is_observer, it.id));
     match servers.iter().find(|it| it.service.copies > 1) {
         Some(server) => Err(server.service.keys.error(
-            "`replicas` and `scale` are not supported for ZooKeeper\n\
-             hint: define a service with its own ID for each server",
+            error!("`replicas` and `scale` are not supported for ZooKeeper")
+                .hint("define a service with its own ID for each server"),
         )),
         None => Ok(servers),
     }

@@ -44,7 +44,7 @@ struct Outcome {
 struct Files([String; 2]);
 
 impl Context for Files {
-    fn read(&self, path: &Path) -> Result<String, String> {
+    fn read(&self, path: &Path) -> Result<String, zabsim_types::Error> {
         Ok(self.0[usize::from(!path.ends_with("first"))].clone())
     }
 

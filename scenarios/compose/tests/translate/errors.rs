@@ -31,7 +31,7 @@ fn errors_name_the_key_and_its_line() {
     ] {
         let error = attempt(&app(keys), &[]).unwrap_err();
         assert!(
-            error.message.contains(message) && error.line == 4,
+            error.message.to_string().contains(message) && error.line == 4,
             "{error}"
         );
     }
@@ -58,10 +58,10 @@ fn unusable_files_are_rejected() {
         (&format!("x-0: &a0 a\n{aliases}"), "64 MiB"),
     ] {
         let error = attempt(text, &[]).unwrap_err();
-        assert!(error.message.contains(message), "{error}");
+        assert!(error.message.to_string().contains(message), "{error}");
     }
     let error = attempt(&app(""), &[(".env", &"A=a$A$A\n".repeat(64))]).unwrap_err();
-    assert!(error.file.ends_with(".env") && error.message.contains("64 MiB"));
+    assert!(error.file.ends_with(".env") && error.message.to_string().contains("64 MiB"));
 }
 
 #[test]

@@ -8,12 +8,13 @@ mod zookeeper;
 use std::path::Path;
 use toml::{Table, Value};
 use zabsim_compose::{Context, Error, HealthCheck, ImageFacts, Translation, translate};
+use zabsim_types::error;
 
 struct Machine;
 
 impl Context for Machine {
-    fn read(&self, path: &Path) -> Result<String, String> {
-        std::fs::read_to_string(path).map_err(|error| error.to_string())
+    fn read(&self, path: &Path) -> Result<String, zabsim_types::Error> {
+        std::fs::read_to_string(path).map_err(|error| error!("{error}"))
     }
 
     fn variable(&self, name: &str) -> Option<String> {

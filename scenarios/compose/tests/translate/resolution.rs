@@ -85,7 +85,7 @@ services:
 fn relative_paths_stay_relative_to_the_first_file() {
     struct Memory;
     impl Context for Memory {
-        fn read(&self, path: &Path) -> Result<String, String> {
+        fn read(&self, path: &Path) -> Result<String, zabsim_types::Error> {
             Ok(app(if path.starts_with("a") {
                 ""
             } else {

@@ -4,7 +4,7 @@
 
 use super::reader::{FormatError, Value};
 use zabsim_types::text::PERMISSIONS;
-use zabsim_types::{Acl, AclEntry, Id, Perms};
+use zabsim_types::{Acl, AclEntry, Id, Perms, error};
 
 /// Reads the value of an `acl` key. `None`, for a missing key, gives the open ACL.
 pub(super) fn read(value: Option<Value<'_>>) -> Result<Acl, FormatError> {
@@ -19,9 +19,9 @@ pub(super) fn read(value: Option<Value<'_>>) -> Result<Acl, FormatError> {
 fn read_entry(value: &Value<'_>) -> Result<AclEntry, FormatError> {
     let text = value.str()?;
     let invalid = |what: &str| {
-        value.error(format!(
-            "invalid ACL entry {text:?}: {what}\nhint: use scheme:id:permissions with the \
-             letters c, d, r, w, a, as in \"world:anyone:r\""
+        value.error(error!("invalid ACL entry {text:?}: {what}").hint(
+            "use scheme:id:permissions with the \
+             letters c, d, r, w, a, as in \"world:anyone:r\"",
         ))
     };
     // An identity may itself contain colons: `digest:user:hash:cdrwa`.

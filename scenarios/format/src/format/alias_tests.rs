@@ -48,7 +48,7 @@ fn a_key_and_its_alias_cannot_be_combined() {
             let [first, second] = [alias, released].map(|name| key.replace("NAME", name));
             let text = format!("name = 'x'\n{head}\n{first}\n{second}\n");
             let error = Scenario::parse("x.toml", &text).expect_err(alias);
-            assert!(error.message.contains("one of the"), "{error}");
+            assert!(error.message.to_string().contains("one of the"), "{error}");
         }
     }
 }

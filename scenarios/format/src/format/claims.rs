@@ -8,7 +8,7 @@ use super::source_locations::{SourceLocations, in_table};
 use super::{Scenario, duration_text, quoted};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_support::suggest::did_you_mean;
-use zabsim_types::Op;
+use zabsim_types::{Op, error};
 use zabsim_workloads::{ClaimKeys, Claimed, Recipe, Until, creates_sequential_node};
 
 /// Reads the claim keys of an `[[op]]`.
@@ -43,10 +43,9 @@ fn is_write(op: &Op) -> bool {
 /// Reads the name of a claimed resource, which must not be blank.
 pub(super) fn name(value: &Value<'_>) -> Result<String, FormatError> {
     match value.str()? {
-        text if text.trim().is_empty() => {
-            Err(value
-                .error("the claim's name is empty\nhint: name the resource, as in \"leadership\""))
-        }
+        text if text.trim().is_empty() => Err(value.error(
+            error!("the claim's name is empty").hint("name the resource, as in \"leadership\""),
+        )),
         text => Ok(text.to_string()),
     }
 }
@@ -76,8 +75,10 @@ fn read_claimed(value: &Value<'_>, op: &Op) -> Result<Claimed, FormatError> {
         && !creates_sequential_node(op)
     {
         return Err(in_turn.error(
-            "`when_first` (or `in_turn`) requires a sequential node\nhint: use do = { create \
+            error!("`when_first` (or `in_turn`) requires a sequential node").hint(
+                "use do = { create \
              = \"/lock/x-\", mode = \"ephemeral_sequential\" }",
+            ),
         ));
     }
     table.finish()?;
@@ -144,11 +145,16 @@ pub(super) fn validate(
             let known = claimed.entry(client).or_default();
             if !known.contains(what) {
                 let resource = quoted(what);
-                return Err(in_table(&locations.ops[*op], "[[op]]", key).error(format!(
-                    "`{key}` is {resource}, which client {client} never claims{}\nhint: add \
-                     `claims = {resource}` to the operation that acquires it",
-                    did_you_mean(what, known.iter().map(String::as_str))
-                )));
+                return Err(in_table(&locations.ops[*op], "[[op]]", key).error(
+                    error!(
+                        "`{key}` is {resource}, which client {client} never claims{}",
+                        did_you_mean(what, known.iter().map(String::as_str))
+                    )
+                    .hint(format!(
+                        "add \
+                     `claims = {resource}` to the operation that acquires it"
+                    )),
+                ));
             }
         }
     }

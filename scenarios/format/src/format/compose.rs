@@ -60,7 +60,7 @@ pub(super) fn translate(
 pub(super) struct Machine;
 
 impl Context for Machine {
-    fn read(&self, path: &Path) -> Result<String, String> {
+    fn read(&self, path: &Path) -> Result<String, zabsim_types::Error> {
         read_bounded(path, BYTES_MAX, "Compose file")
     }
 

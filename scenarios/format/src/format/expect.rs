@@ -6,6 +6,7 @@ use super::reader::{FormatError, Table, Value};
 use super::{Allowed, RequiredHolder, Scenario, duration_text, quoted};
 use std::collections::BTreeMap;
 use std::fmt;
+use zabsim_types::error;
 use zabsim_types::run::Verdict;
 use zabsim_workloads::Spans;
 
@@ -205,10 +206,10 @@ fn read_held(value: &Value<'_>) -> Result<RequiredHolder, FormatError> {
 /// Reads `downtime`, which maps names to durations.
 fn read_downtime(value: Value<'_>) -> Result<BTreeMap<String, u64>, FormatError> {
     if !value.is_table() {
-        return Err(value.error(
-            "`downtime` must be a table\nhint: name the ensemble, a claim or a program, as in \
+        return Err(value.error(error!("`downtime` must be a table").hint(
+            "name the ensemble, a claim or a program, as in \
              `downtime = { ensemble = \"10s\" }`",
-        ));
+        )));
     }
     let limits = value.entries()?.into_iter();
     limits
@@ -221,10 +222,10 @@ fn read_tree(value: Value<'_>) -> Result<BTreeMap<String, ExpectedNode>, FormatE
     let mut tree = BTreeMap::new();
     for (path, node) in value.entries()? {
         if !path.starts_with('/') {
-            return Err(node.error(format!(
-                "invalid path {} in `tree`\nhint: use an absolute path, such as \"/plan\"",
-                quoted(path)
-            )));
+            return Err(node.error(
+                error!("invalid path {} in `tree`", quoted(path))
+                    .hint("use an absolute path, such as \"/plan\""),
+            ));
         }
         let node = match node.is_str() {
             true => ExpectedNode::With(node.str()?.to_string()),
@@ -233,11 +234,12 @@ fn read_tree(value: Value<'_>) -> Result<BTreeMap<String, ExpectedNode>, FormatE
                 false => ExpectedNode::Gone,
             },
             false => {
-                return Err(node.error(format!(
-                    "invalid value for {} in `tree`\nhint: use true (exists), false (absent) \
+                return Err(node.error(
+                    error!("invalid value for {} in `tree`", quoted(path)).hint(
+                        "use true (exists), false (absent) \
                      or the node's data as a string",
-                    quoted(path)
-                )));
+                    ),
+                ));
             }
         };
         tree.insert(path.to_string(), node);
@@ -425,7 +427,7 @@ expired_sessions = 0
             ("[[hold]]\nclient = 1\nat = \"1s\"\nclaim = \"x\"\nfor = \"1s\"\nexpect = \"lost\"\n".to_string(), 7, "held, interrupted, never"),
         ] {
             let error = parse(&rest).expect_err(&rest);
-            assert!(error.message.contains(fragment), "{rest}: {error}");
+            assert!(error.message.to_string().contains(fragment), "{rest}: {error}");
             assert_eq!(error.line, line, "{rest}: {error}");
         }
     }

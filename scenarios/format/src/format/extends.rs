@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use zabsim_compose::RunningServers;
+use zabsim_types::error;
 
 /// The maximum number of files that a scenario extends, directly or not.
 const FILES_MAX: usize = 16;
@@ -56,8 +57,8 @@ fn add_bases(
         && !paths.iter().any(|it| compose::is_deployment(it))
     {
         return Err(value.error(
-            "`upgrade` needs Kubernetes manifests in `extends`\n\
-             hint: for a program, put `upgrade` into its [[program]]",
+            error!("`upgrade` needs Kubernetes manifests in `extends`")
+                .hint("for a program, put `upgrade` into its [[program]]"),
         ));
     }
     let namespace = top.optional("namespace", Value::string)?;
@@ -65,7 +66,8 @@ fn add_bases(
         && !paths.iter().any(|path| compose::is_deployment(path))
     {
         return Err(value.error(
-            "`namespace` needs Kubernetes manifests in `extends`\nhint: put it into the file that names them",
+            error!("`namespace` needs Kubernetes manifests in `extends`")
+                .hint("put it into the file that names them"),
         ));
     }
     let Some(value) = top.get("extends") else {
@@ -73,9 +75,10 @@ fn add_bases(
     };
     *count += paths.len();
     if *count > FILES_MAX {
-        return Err(value.error(format!(
-            "`extends` leads to more than {FILES_MAX} files\nhint: check that no file extends itself"
-        )));
+        return Err(value.error(
+            error!("`extends` leads to more than {FILES_MAX} files")
+                .hint("check that no file extends itself"),
+        ));
     }
     // Consecutive Compose files form one project, as with `docker compose -f A -f B`.
     for group in paths.chunk_by(|a, b| compose::is_deployment(a) && compose::is_deployment(b)) {
@@ -91,10 +94,9 @@ fn add_bases(
         }
         let file = group[0].display().to_string();
         let text = read_bounded(&group[0], BYTES_MAX, "scenario").map_err(|reason| {
-            value.error(format!(
-                "{file}: {reason}\n\
-                 hint: `extends` is relative to its own file, unless it starts with {{here}}/"
-            ))
+            value.error(error!("{file}: {reason}").hint(format!(
+                "`extends` is relative to its own file, unless it starts with {{here}}/"
+            )))
         })?;
         let source = Source::new(&file, &text);
         add_bases(&source, &source.parse(&text)?, servers, count, bases)?;

@@ -4,6 +4,7 @@ use super::duration_text;
 use super::reader::{FormatError, Table, Value};
 use zabsim_simulator::spec::{ALL_SERVERS, FaultGoal, FaultSelection, NameFilter, Plan};
 use zabsim_simulator::{AIMED_KINDS, ProgramSpec, check_site};
+use zabsim_types::error;
 use zabsim_types::fault_coverage::ANY_TIME;
 use zabsim_types::text::quoted;
 
@@ -31,8 +32,9 @@ pub(super) fn read(
         .chain([MAX_FAILURES, GOALS, DESTRUCTIVE]);
     if !aims_faults && let Some(value) = keys.find_map(|key| table.get(key)) {
         return Err(value.error(
-            "this key applies only to the faults that are aimed at programs\n\
-             hint: add a [[program]], set profile = \"standard\", and do not set `generate_all`",
+            error!("this key applies only to the faults that are aimed at programs").hint(
+                "add a [[program]], set profile = \"standard\", and do not set `generate_all`",
+            ),
         ));
     }
     let kinds = Vec::from_iter(AIMED_KINDS.iter().map(|kind| kind.name.to_string()));
@@ -80,7 +82,7 @@ fn read_name(value: &Value<'_>, noun: &str, allowed: &[String]) -> Result<String
     let name = value.str()?.to_string();
     if !allowed.contains(&name) {
         let (name, allowed) = (quoted(&name), allowed.join(", "));
-        return Err(value.error(format!("unknown {noun} {name}\nhint: use {allowed}")));
+        return Err(value.error(error!("unknown {noun} {name}").hint(format!("use {allowed}"))));
     }
     Ok(name)
 }
@@ -100,9 +102,10 @@ fn read_filter(
             names.push(read_name(&value, noun, allowed)?);
         }
         match names.is_empty() && key == keys[0] {
-            true => Err(list.error(format!(
-                "`{key}` is empty\nhint: remove it to allow all, or set profile = \"none\""
-            ))),
+            true => Err(list.error(
+                error!("`{key}` is empty")
+                    .hint("remove it to allow all, or set profile = \"none\""),
+            )),
             false => Ok(names),
         }
     };

@@ -10,6 +10,7 @@ use zabsim_simulator::spec::{
     DeliberateExit, FileSystem, HostOptions, PatternBudget, ProgramKind, Readiness, Requirement,
     RestartPolicy,
 };
+use zabsim_types::error;
 
 /// The keywords of `restart_on`. The first is the default.
 pub(super) const POLICIES: [(&str, RestartPolicy); 5] = [
@@ -98,7 +99,8 @@ pub(super) fn read_file_system(
     };
     match value.word(&FileSystem::NAMES)? {
         named if directory_sync && named != FileSystem::Posix => Err(value.error(
-            "`directory_sync = true` selects the file system \"posix\"\nhint: remove `directory_sync`",
+            error!("`directory_sync = true` selects the file system \"posix\"")
+                .hint("remove `directory_sync`"),
         )),
         named => Ok((directory_sync, Some(named))),
     }
@@ -139,7 +141,9 @@ fn read_ready(
         table.finish()?;
         if let Some(interval) = interval {
             if retries.is_none() {
-                return Err(interval.error("`interval` requires `retries`\nhint: add retries = 3"));
+                return Err(
+                    interval.error(error!("`interval` requires `retries`").hint("add retries = 3"))
+                );
             }
             host.health_every_us = Some(read_timeout("interval", &interval)?);
         }

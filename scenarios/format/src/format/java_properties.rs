@@ -3,6 +3,7 @@
 //! Source: the specification of `java.util.Properties.load`.
 
 use std::collections::BTreeMap;
+use zabsim_types::{Error, error};
 
 /// Each key's line number and value.
 pub(super) type Properties = BTreeMap<String, (usize, String)>;
@@ -11,7 +12,7 @@ pub(super) type Properties = BTreeMap<String, (usize, String)>;
 const SPACES: [char; 3] = [' ', '\t', '\x0c'];
 
 /// Returns the last value of each key. Like ZooKeeper, trims the keys and values.
-pub(super) fn parse(text: &str) -> Result<Properties, String> {
+pub(super) fn parse(text: &str) -> Result<Properties, Error> {
     let (mut found, text) = (Properties::new(), text.replace("\r\n", "\n"));
     let lines = text.split(['\n', '\r']);
     let mut lines = (1..).zip(lines.map(|line| line.trim_start_matches(SPACES)));
@@ -28,7 +29,7 @@ pub(super) fn parse(text: &str) -> Result<Properties, String> {
         line += part;
         let (key, value) = split(&line);
         let (key, value) = unescape(key).zip(unescape(value)).ok_or_else(|| {
-            format!("line {number}: invalid \\u escape\nhint: write a backslash as \\\\")
+            error!("line {number}: invalid \\u escape").hint("write a backslash as \\\\")
         })?;
         found.insert(key, (number, value));
     }
@@ -92,6 +93,9 @@ mod tests {
             assert_eq!(found.join("|"), expected, "{text:?}");
         }
         let error = parse("\ndataDir=c:\\users").expect_err("an invalid escape");
-        assert!(error.starts_with("line 2: invalid \\u"), "{error}");
+        assert!(
+            error.to_string().starts_with("line 2: invalid \\u"),
+            "{error}"
+        );
     }
 }

@@ -5,6 +5,7 @@ use super::quoted;
 use super::reader::{FormatError, Table, Value};
 use super::texts::{inline, nonempty_list, write_list};
 use zabsim_simulator::spec::{ContainerSettings, FileSource, Layers, ProcessSettings};
+use zabsim_types::error;
 
 /// Reads the settings of `copies` copies. Only servers can have `zookeeper`.
 pub(super) fn read(table: &Table<'_>, copies: u32, is_server: bool) -> Result<Layers, FormatError> {
@@ -45,7 +46,7 @@ pub(super) fn read_settings(
 ) -> Result<ProcessSettings, FormatError> {
     let text = |key, hint: &str| match table.get(key) {
         Some(value) if value.str()?.is_empty() => {
-            Err(value.error(format!("`{key}` is empty\nhint: {hint}")))
+            Err(value.error(error!("`{key}` is empty").hint(hint)))
         }
         value => value.as_ref().map(Value::string).transpose(),
     };
@@ -223,8 +224,10 @@ fn read_environment(table: &Table<'_>) -> Result<Vec<(String, String)>, FormatEr
 pub(super) fn read_run(value: &Value<'_>) -> Result<Vec<String>, FormatError> {
     if value.is_str() {
         return Err(value.error(
-            "`run` must be a list of arguments, because no shell parses it\nhint: for \
+            error!("`run` must be a list of arguments, because no shell parses it").hint(
+                "for \
              example, [\"python3\", \"{here}/worker.py\"]",
+            ),
         ));
     }
     let arguments = value.list()?;
@@ -234,7 +237,8 @@ pub(super) fn read_run(value: &Value<'_>) -> Result<Vec<String>, FormatError> {
         .collect::<Result<_, _>>()?;
     match arguments.first().map(String::as_str) {
         None | Some("") => Err(value.error(
-            "`run` names no program\nhint: for example, [\"python3\", \"{here}/worker.py\"]",
+            error!("`run` names no program")
+                .hint("for example, [\"python3\", \"{here}/worker.py\"]"),
         )),
         _ => Ok(arguments),
     }

@@ -6,6 +6,7 @@ use super::{Scenario, duration_text};
 use std::collections::BTreeMap;
 use zabsim_simulator::spec::Action;
 use zabsim_simulator::spec::limits::RANDOM_FAULT_TICKS_MAX;
+use zabsim_types::error;
 
 /// The maximum number of workloads per client. Their cost is quadratic, because a client polls all
 /// of its tasks whenever one of them wakes.
@@ -55,10 +56,12 @@ fn check_per_client_limit<'a>(
         let count = counts.entry(client).or_default();
         *count += 1;
         if *count > max {
-            return Err(location.error(format!(
-                "client {client} exceeds the limit of {max} {what} per client\nhint: spread them over \
-                 more clients"
-            )));
+            return Err(location.error(
+                error!("client {client} exceeds the limit of {max} {what} per client").hint(
+                    "spread them over \
+                 more clients",
+                ),
+            ));
         }
     }
     Ok(())
@@ -82,10 +85,13 @@ fn check_slowdown_limit(
     });
     match slowdowns.nth(SLOWDOWNS_MAX) {
         None => Ok(()),
-        Some((_, location)) => Err(location.error(format!(
-            "the scenario exceeds the limit of {SLOWDOWNS_MAX} faults that add delays, or name \
-             programs in a `client_*` key\nhint: use fewer, longer faults"
-        ))),
+        Some((_, location)) => Err(location.error(
+            error!(
+                "the scenario exceeds the limit of {SLOWDOWNS_MAX} faults that add delays, or name \
+             programs in a `client_*` key"
+            )
+            .hint("use fewer, longer faults"),
+        )),
     }
 }
 
@@ -104,11 +110,12 @@ fn check_random_fault_duration(
     if !has_faults || plan.safety_us <= max_us {
         return Ok(());
     }
-    let message = format!(
+    let message = error!(
         "`duration` is {}, and the limit with random faults is {RANDOM_FAULT_TICKS_MAX} ticks \
-         ({})\nhint: run more seeds with a shorter duration",
+         ({})",
         duration_text(plan.safety_us),
         duration_text(max_us)
-    );
-    Err(locations.error(None, message))
+    )
+    .hint("run more seeds with a shorter duration");
+    Err(locations.error(None, message.to_string().into()))
 }

@@ -77,7 +77,7 @@ use zabsim_support::suggest::did_you_mean;
 use zabsim_types::circumstances::Acceptance;
 pub use zabsim_types::text::duration as duration_text;
 use zabsim_types::text::quoted;
-use zabsim_types::{ServerId, SyncMode};
+use zabsim_types::{Error, ServerId, SyncMode, error};
 use zabsim_workloads::{ClaimKeys, Hold, MIXED, Recipe, Workload, WorkloadKind};
 
 /// The maximum size of a scenario file. A generated scenario with hundreds of faults is about 100
@@ -163,7 +163,7 @@ impl Scenario {
             return Err(FormatError {
                 file: file.into(),
                 line: 0,
-                message: format!("a saved scenario cannot have `{key}`\nhint: save the run again"),
+                message: error!("a saved scenario cannot have `{key}`").hint("save the run again"),
             });
         }
         Scenario::parse(file, text)
@@ -254,8 +254,9 @@ impl Scenario {
     /// Checks the constraints that span several tables. For example, every server, client and label
     /// that is referred to must exist, and faults must not conflict.
     fn validate(&self, locations: &SourceLocations<'_>) -> Result<(), FormatError> {
-        zabsim_simulator::validate_entries(&self.plan)
-            .map_err(|invalid| locations.error(invalid.entry, invalid.message))?;
+        zabsim_simulator::validate_entries(&self.plan).map_err(|invalid| {
+            locations.error(invalid.entry, invalid.message.to_string().into())
+        })?;
         limits::validate(self, locations)?;
         claims::validate(self, locations)?;
         for (hold, location) in self.holds.iter().zip(&locations.holds) {
@@ -266,12 +267,17 @@ impl Scenario {
                 )));
             }
             if hold.at_us > self.plan.safety_us {
-                return Err(in_table(location, "[[hold]]", "at").error(format!(
-                    "the hold starts at {}, after the fault period ends at {}\nhint: start it \
+                return Err(in_table(location, "[[hold]]", "at").error(
+                    error!(
+                        "the hold starts at {}, after the fault period ends at {}",
+                        duration_text(hold.at_us),
+                        duration_text(self.plan.safety_us)
+                    )
+                    .hint(
+                        "start it \
                      earlier or increase `duration`",
-                    duration_text(hold.at_us),
-                    duration_text(self.plan.safety_us)
-                )));
+                    ),
+                ));
             }
         }
         for (workload, location) in self.workloads.iter().zip(&locations.workloads) {
@@ -403,8 +409,10 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
                     environment.or_else(|| generated.find_map(|key| top.get(key)))
             {
                 return Err(conflict.error(
-                    "this key cannot be set in a fully generated scenario\nhint: remove it, or \
+                    error!("this key cannot be set in a fully generated scenario").hint(
+                        "remove it, or \
                  remove `generate_all` (or `whole`) from [random]",
+                    ),
                 ));
             }
             (Some(profile.to_string()), whole)
@@ -498,7 +506,8 @@ fn read_ensemble(top: &Table<'_>, warnings: &mut ParserWarnings) -> Result<Ensem
                 [server, weight] => weights.insert(voter(server)?, weight.int(0, 1_000)?),
                 _ => {
                     return Err(pair.error(
-                        "invalid weight\nhint: use a server and a number, as in [\"s1\", 2]",
+                        error!("invalid weight")
+                            .hint("use a server and a number, as in [\"s1\", 2]"),
                     ));
                 }
             };
@@ -542,11 +551,11 @@ fn read_bugs(value: &Value<'_>) -> Result<InjectedBugs, FormatError> {
 }
 
 /// Looks up a bug by its ID or alias. The error suggests similar names.
-pub fn bug_named(name: &str) -> Result<Bug, String> {
+pub fn bug_named(name: &str) -> Result<Bug, Error> {
     let unknown = || {
         let entries = Bug::ALL.iter().map(|bug| bug.entry());
         let hint = did_you_mean(name, entries.flat_map(|entry| [entry.id, entry.alias]));
-        format!("unknown bug `{name}`{hint}\nhint: run `zabsim list bugs`")
+        error!("unknown bug `{name}`{hint}").hint("run `zabsim list bugs`")
     };
     Bug::by_name(name).ok_or_else(unknown)
 }
@@ -632,7 +641,8 @@ fn read_holds(top: &Table<'_>, expect: &mut Expect) -> Result<Vec<Hold>, FormatE
             claims::name(&path)?;
         } else if !text.starts_with('/') || text.len() < 2 || text.ends_with('/') {
             return Err(path.error(
-                "invalid lock or election path\nhint: use an absolute path, such as \"/locks/l0\"",
+                error!("invalid lock or election path")
+                    .hint("use an absolute path, such as \"/locks/l0\""),
             ));
         }
         holds.push(Hold {
@@ -663,7 +673,7 @@ fn read_faults(top: &Table<'_>, expect: &mut Expect) -> Result<Vec<Fault>, Forma
         if labels.contains(&fault.label) {
             let reason = format!("two faults have the label \"{}\"", fault.label);
             let label = table.get("label");
-            return Err(label.map_or_else(|| table.error(&reason), |label| label.error(&reason)));
+            return Err(label.map_or_else(|| table.error(&*reason), |label| label.error(&*reason)));
         }
         if let Some(label) = fault.trigger.predecessor()
             && !labels.contains(label)

@@ -8,6 +8,7 @@ use std::net::Ipv4Addr;
 use std::num::NonZeroU16;
 use zabsim_simulator::ProgramSpec;
 use zabsim_simulator::spec::{Deployment, Platform, Target, aliases, fixed_hosts};
+use zabsim_types::{Error, error};
 
 /// The maximum number of entries in a table. Each lookup visits all names.
 const ENTRIES_MAX: usize = 1_000;
@@ -21,11 +22,16 @@ pub(super) fn read(top: &Table<'_>, scenario: &mut Scenario) -> Result<(), Forma
         let target = read_hosts(name, value)?;
         let mut members = target.members().into_iter();
         match members.find(|it| fixed_hosts(it, &hosts, programs).is_empty()) {
-            Some(member) => Err(value.error(format!(
-                "{} is not a fixed host of this scenario\nhint: use a server such as \"s1\", a \
+            Some(member) => Err(value.error(
+                error!(
+                    "{} is not a fixed host of this scenario",
+                    target::write(member)
+                )
+                .hint(
+                    "use a server such as \"s1\", a \
                  program, one of its copies, \"servers\" or \"programs\"",
-                target::write(member)
-            ))),
+                ),
+            )),
             None => Ok(target.clone()),
         }
     };
@@ -46,9 +52,9 @@ pub(super) fn read(top: &Table<'_>, scenario: &mut Scenario) -> Result<(), Forma
     }
     for value in super::optional_list(top, "service")? {
         if deployment.platform != Platform::Kubernetes {
-            return Err(
-                value.error("a Service needs its platform\nhint: set platform = \"kubernetes\"")
-            );
+            return Err(value.error(
+                error!("a Service needs its platform").hint("set platform = \"kubernetes\""),
+            ));
         }
         let service = pod::read_service(&value, |it| read_fixed("hosts", it))?;
         deployment.services.push(service);
@@ -78,39 +84,42 @@ fn entries<'a>(
     };
     match table.entries()? {
         entries if entries.len() <= ENTRIES_MAX => Ok(entries),
-        _ => Err(table.error(format!(
-            "[{key}] exceeds the limit of {ENTRIES_MAX} entries\nhint: {}",
-            match key {
-                "names" => "use %n for the name of each host, as in \"%n.example.com\"",
-                _ => "remove those that the test does not need",
-            }
-        ))),
+        _ => Err(table.error(
+            error!("[{key}] exceeds the limit of {ENTRIES_MAX} entries").hint(format!(
+                "{}",
+                match key {
+                    "names" => "use %n for the name of each host, as in \"%n.example.com\"",
+                    _ => "remove those that the test does not need",
+                }
+            )),
+        )),
     }
 }
 
 /// Reads the hosts of the entry `name`.
 fn read_hosts(name: &str, value: &Value<'_>) -> Result<Target, FormatError> {
     match value.is_table() {
-        true => Err(value.error(format!(
-            "TOML reads a name with dots as a table\nhint: quote it, as in \"{name}.example.com\""
-        ))),
+        true => Err(value.error(
+            error!("TOML reads a name with dots as a table")
+                .hint(format!("quote it, as in \"{name}.example.com\"")),
+        )),
         false => target::read(value),
     }
 }
 
 /// Checks that resolvers accept `name` (RFC 1035), and that it is not the name of one of `hosts`.
-fn check_name(name: &str, hosts: &[String]) -> Result<(), &'static str> {
+fn check_name(name: &str, hosts: &[String]) -> Result<(), Error> {
     let is_allowed = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_');
     let is_label = |label: &str| (1..=63).contains(&label.len()) && label.bytes().all(is_allowed);
     if name.len() > 253 || !name.split('.').all(is_label) {
-        Err(
-            "it is not a DNS name\nhint: use up to 253 lowercase letters, digits, `-` and `_`, with \
+        Err(error!("it is not a DNS name").hint(
+            "use up to 253 lowercase letters, digits, `-` and `_`, with \
              dots between labels of 1 to 63 characters",
-        )
+        ))
     } else if name.parse::<Ipv4Addr>().is_ok() {
-        Err("it is an address\nhint: use a name such as \"db.example.com\"")
+        Err(error!("it is an address").hint("use a name such as \"db.example.com\""))
     } else if name == "localhost" || hosts.iter().any(|host| host == name) {
-        Err("a host already has this name\nhint: choose another name")
+        Err(error!("a host already has this name").hint("choose another name"))
     } else {
         Ok(())
     }

@@ -313,7 +313,10 @@ mod tests {
             ("{ whoami = true }", "who_am_i"),
         ] {
             let error = parse(what).expect_err(what);
-            assert!(error.message.contains(fragment), "{what}: {error}");
+            assert!(
+                error.message.to_string().contains(fragment),
+                "{what}: {error}"
+            );
         }
     }
 }

@@ -9,7 +9,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use zabsim_simulator::spec::Plan;
 use zabsim_types::cause::Diagnosis;
-use zabsim_types::{CallId, ErrorCode, HistoryEvent, HistoryKind, Op, Reply, diagnosis, text};
+use zabsim_types::{
+    CallId, ErrorCode, HistoryEvent, HistoryKind, Op, Reply, diagnosis, error, text,
+};
 
 /// An allowed outcome of an explicit operation.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -93,17 +95,20 @@ fn read_result(value: &Value<'_>, op: &Op) -> Result<Allowed, FormatError> {
             Allowed::Children(names)
         }
         (Some(data), None, _) => {
-            return Err(data.error("only a `get` returns data\nhint: use `expect = \"ok\"`"));
+            return Err(
+                data.error(error!("only a `get` returns data").hint("use `expect = \"ok\"`"))
+            );
         }
         (None, Some(children), _) => {
-            return Err(
-                children.error("only `children` returns children\nhint: use `expect = \"ok\"`")
-            );
+            return Err(children
+                .error(error!("only `children` returns children").hint("use `expect = \"ok\"`")));
         }
         _ => {
             return Err(table.error(
-                "an expected result must have either `data` or `children`\nhint: use { data = \
+                error!("an expected result must have either `data` or `children`").hint(
+                    "use { data = \
                  \"x\" } or { children = [\"a\", \"b\"] }",
+                ),
             ));
         }
     };

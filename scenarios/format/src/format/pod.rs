@@ -8,6 +8,7 @@ use zabsim_simulator::spec::{
     DEFAULT_NAMESPACE, KubernetesService, PodChange, PodProbe, PodSettings, ProcessSettings,
     ServicePort, Target,
 };
+use zabsim_types::error;
 
 const SECOND_US: u64 = 1_000_000;
 
@@ -177,7 +178,7 @@ pub(super) fn read_service(
         table.finish().and(Ok(port))
     };
     let address = table.get("address").map(|it| {
-        let invalid = |_| it.error("invalid address\nhint: use one such as \"10.96.0.1\"");
+        let invalid = |_| it.error(error!("invalid address").hint("use one such as \"10.96.0.1\""));
         it.str()?.parse().map_err(invalid)
     });
     let ports = optional_list(&table, "ports")?;

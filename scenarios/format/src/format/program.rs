@@ -11,6 +11,7 @@ use zabsim_simulator::{
     COPIES_MAX, ClaimSpec, Lapse, Part, PlanEntry, ProgramSpec, WHAT, validate_fault_hosts,
     validate_programs,
 };
+use zabsim_types::{Error, error};
 
 /// Reads and validates all `[[program]]` tables. Also declares the programs' names, so that faults
 /// can use them as targets.
@@ -134,7 +135,7 @@ pub(super) fn expand_program_names(
                     };
                     let reason = format!("unknown program {}; {known}", quoted(name));
                     let entry = PlanEntry::Fault(index, Part::Action);
-                    return Err(locations.error(Some(entry), reason));
+                    return Err(locations.error(Some(entry), reason.into()));
                 }
             }
         }
@@ -147,11 +148,12 @@ pub(super) fn expand_program_names(
             && !target.is_programs()
             && servers.is_some_and(|it| it.layers.upgrade.is_none())
         {
-            let reason = "the servers have no second version\nhint: add `upgrade` to [server]";
+            let reason =
+                error!("the servers have no second version").hint("add `upgrade` to [server]");
             return Err(locations.error(Some(entry), reason.into()));
         }
         validate_fault_hosts(fault, programs)
-            .map_err(|reason| locations.error(Some(entry), reason.to_string()))?;
+            .map_err(|reason| locations.error(Some(entry), reason.to_string().into()))?;
     }
     Ok(())
 }
@@ -159,21 +161,19 @@ pub(super) fn expand_program_names(
 impl Scenario {
     /// Returns this scenario with the settings that `other` has for the same programs and for real
     /// servers. The numbers of copies stay, because the faults name them.
-    pub fn with_processes_of(mut self, other: &Scenario) -> Result<Scenario, String> {
+    pub fn with_processes_of(mut self, other: &Scenario) -> Result<Scenario, Error> {
         if self.programs.is_empty() && other.plan.ensemble.real_servers.is_none() {
-            return Err(format!(
-                "{} has no programs or real servers of the failed run\n\
-                 hint: to test other settings, edit the failure's minimal.toml",
+            return Err(error!(
+                "{} has no programs or real servers of the failed run",
                 other.plan.name
-            ));
+            )
+            .hint("to test other settings, edit the failure's minimal.toml"));
         }
         for program in &mut self.programs {
             let found = other.programs.iter().find(|it| it.name == program.name);
             let missing = || {
-                format!(
-                    "{} has no program {}\nhint: pass the file that the failure came from",
-                    other.plan.name, program.name
-                )
+                error!("{} has no program {}", other.plan.name, program.name)
+                    .hint("pass the file that the failure came from")
             };
             *program = ProgramSpec {
                 copies: program.copies,
@@ -186,7 +186,7 @@ impl Scenario {
         self.variables.extend(other.variables.clone());
         self.accepted.clone_from(&other.accepted);
         validate_programs(&self.programs)
-            .map_err(|it| it.to_string())
+            .map_err(|error| error!("{error}"))
             .and(Ok(self))
     }
 }
@@ -235,20 +235,24 @@ fn read_claim(
         .any(|name| name == WHAT);
     match &what {
         None if !has_group => {
-            return Err(table.error(
-                "`claims` does not name a resource\nhint: add what = \"leadership\", or \
+            return Err(
+                table.error(error!("`claims` does not name a resource").hint(
+                    "add what = \"leadership\", or \
                  capture the name in `from`, as in '^I lead (?<what>.+)$'",
-            ));
+                )),
+            );
         }
         Some(what) if has_group => {
             return Err(what.error(
-                "both `what` and a capture group in `from` name the resource\nhint: remove \
+                error!("both `what` and a capture group in `from` name the resource").hint(
+                    "remove \
                  one of them",
+                ),
             ));
         }
         Some(what) if what.str()?.trim().is_empty() => {
             return Err(what.error(
-                "the claim's name is empty\nhint: name the resource, as in \"leadership\"",
+                error!("the claim's name is empty").hint("name the resource, as in \"leadership\""),
             ));
         }
         _ => {}
@@ -287,10 +291,9 @@ fn read_expiry(table: &Table<'_>) -> Result<Option<Lapse>, FormatError> {
     };
     match (lease.duration_us()?, with_session) {
         (_, true) => Err(lease.error("`for` and `with_session` cannot be used together")),
-        (0, _) => {
-            Err(lease
-                .error("`for` must be positive\nhint: specify the lease duration, such as \"5s\""))
-        }
+        (0, _) => Err(lease.error(
+            error!("`for` must be positive").hint("specify the lease duration, such as \"5s\""),
+        )),
         (us, _) => Ok(Some(Lapse::AfterUs(us))),
     }
 }
@@ -301,9 +304,10 @@ fn pattern_groups(
     budget: &mut PatternBudget,
 ) -> Result<Vec<String>, FormatError> {
     budget.admit(value.str()?).map_err(|error| match error {
-        PatternError::Syntax(_) => value.error(format!(
-            "{error}\nhint: use single quotes to avoid TOML escapes, as in '^shard \\d+ is mine$'"
-        )),
+        PatternError::Syntax(_) => value.error(
+            error!("{error}")
+                .hint("use single quotes to avoid TOML escapes, as in '^shard \\d+ is mine$'"),
+        ),
         _ => value.error(error.to_string()),
     })
 }

@@ -5,6 +5,7 @@ use super::reader::{FormatError, Table, Value};
 use super::{duration_text, quoted};
 use std::collections::BTreeMap;
 use zabsim_simulator::spec::{ProcessSettings, RealServerSettings, ServerProgram};
+use zabsim_types::error;
 
 /// Reads `[server]`. Returns `None` if the scenario has no such table and so uses the built-in
 /// servers.
@@ -17,8 +18,10 @@ pub(super) fn read(
     };
     let table = value.table("[server]").map_err(|_| {
         value.error(
-            "`server` must be a table that specifies what runs on each server\nhint: use \
+            error!("`server` must be a table that specifies what runs on each server").hint(
+                "use \
          `servers` to set the number of servers",
+            ),
         )
     })?;
     let mut layers = layers::read(&table, servers, true)?;
@@ -31,8 +34,10 @@ pub(super) fn read(
         (None, None) if layers.common.image.is_some() => ServerProgram::Command(Vec::new()),
         (None, None) => {
             return Err(table.error(
-                "`[server]` needs `zookeeper` or `run`, or `image`\nhint: for example, zookeeper = \
+                error!("`[server]` needs `zookeeper` or `run`, or `image`").hint(
+                    "for example, zookeeper = \
                  \"apache-zookeeper-3.9.5-bin\"",
+                ),
             ));
         }
     };
@@ -95,17 +100,20 @@ pub(super) fn read_ports(
 /// Reads one entry of `configuration`, which becomes a line of the real servers' `zoo.cfg`.
 fn read_setting(key: &str, value: &Value<'_>) -> Result<String, FormatError> {
     if ["dataDir", "dataLogDir", "clientPort"].contains(&key) {
-        let reason = "the simulator requires the data directory `data` and the client port 2181\nhint: \
-         remove this setting";
+        let reason =
+            error!("the simulator requires the data directory `data` and the client port 2181")
+                .hint("remove this setting");
         return Err(value.error(reason));
     }
     let text = match value.is_str() {
         true => value.str()?,
         false => {
-            return Err(value.error(
-                "a configuration value must be a string\nhint: quote it, as in { snapCount = \
+            return Err(
+                value.error(error!("a configuration value must be a string").hint(
+                    "quote it, as in { snapCount = \
              \"1000\" }",
-            ));
+                )),
+            );
         }
     };
     match text.contains(['\n', '\r']) {

@@ -5,6 +5,7 @@ use super::action::ACTIONS;
 use super::reader::{FormatError, Table, Value};
 use super::trigger::EVENTS;
 use zabsim_simulator::{Part, PlanEntry};
+use zabsim_types::Error;
 
 /// The source locations of a scenario's parsed list entries.
 pub(super) struct SourceLocations<'a> {
@@ -18,7 +19,7 @@ pub(super) struct SourceLocations<'a> {
 impl<'a> SourceLocations<'a> {
     /// Builds an error located at the given part of an entry, or without a line if `entry` is
     /// `None`.
-    pub(super) fn error(&self, entry: Option<PlanEntry>, message: String) -> FormatError {
+    pub(super) fn error(&self, entry: Option<PlanEntry>, message: Error) -> FormatError {
         let location = entry.and_then(|entry| match entry {
             PlanEntry::Fault(index, part) => {
                 let fault = self.faults.get(index)?;

@@ -179,7 +179,7 @@ fn errors_report_their_line_and_allowed_values() {
         );
         for part in expected {
             assert!(
-                error.message.contains(part),
+                error.message.to_string().contains(part),
                 "{rest}: {error} does not contain {part}"
             );
         }
@@ -215,7 +215,10 @@ fn a_fault_on_a_server_that_does_not_exist_is_refused() {
         ),
     ] {
         let error = parse(rest).expect_err(rest);
-        assert!(error.message.contains(expected), "{rest}: {error}");
+        assert!(
+            error.message.to_string().contains(expected),
+            "{rest}: {error}"
+        );
     }
 }
 
@@ -280,7 +283,10 @@ fn unknown_references_are_reported_at_their_key() {
     ] {
         let error = parse(&format!("[[fault]]\n{rest}")).expect_err(rest);
         assert_eq!(error.line, line, "{rest}: {error}");
-        assert!(error.message.contains(expected), "{rest}: {error}");
+        assert!(
+            error.message.to_string().contains(expected),
+            "{rest}: {error}"
+        );
     }
     for (rest, line) in [
         ("[[op]]\nat = \"1s\"\nclient = 4\ndo = { get = \"/\" }\n", 5),
@@ -466,7 +472,7 @@ fn faults_target_programs_by_name() {
         ("client_duplicate = \"any\"", "there are no clients"),
     ] {
         let error = parse(&fault(what)).expect_err(what);
-        assert!(error.message.contains(expected), "{error}");
+        assert!(error.message.to_string().contains(expected), "{error}");
         assert_eq!(error.line, 9, "{error}");
     }
     let generated = fault("client_expire = \"any\"") + "generated = true\n";
@@ -589,7 +595,10 @@ fn an_invalid_program_is_reported_with_its_line() {
         ),
     ] {
         let error = parse(&format!("[[program]]\n{rest}")).expect_err(rest);
-        assert!(error.message.contains(expected), "{rest}: {error}");
+        assert!(
+            error.message.to_string().contains(expected),
+            "{rest}: {error}"
+        );
         assert_eq!(error.line, line, "{rest}: {error}");
     }
 }

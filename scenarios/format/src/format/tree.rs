@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_datadir::{Directory, is_server_data, recover};
 use zabsim_model::{InitialTree, znode};
 use zabsim_simulator::StartingTree;
-use zabsim_types::CONFIG_NODE;
+use zabsim_types::{CONFIG_NODE, Error, error};
 
 /// A tree that has been read.
 #[non_exhaustive]
@@ -28,7 +28,7 @@ pub struct LoadedTree {
 impl Scenario {
     /// Reads the tree that the `tree` key names, or returns `None` without that key. A process
     /// reads each path once, and all later runs share the result.
-    pub fn load_tree(&self) -> Result<Option<Arc<LoadedTree>>, String> {
+    pub fn load_tree(&self) -> Result<Option<Arc<LoadedTree>>, Error> {
         static LOADED: Mutex<BTreeMap<(String, usize), Arc<LoadedTree>>> =
             Mutex::new(BTreeMap::new());
         let Some(path) = self.tree.as_deref() else {
@@ -36,9 +36,8 @@ impl Scenario {
         };
         if self.plan.ensemble.real_servers.is_some() {
             return Err(
-                "`tree` cannot be used with real servers, which start empty\n\
-                 hint: remove `tree`, or use the built-in servers"
-                    .to_owned(),
+                error!("`tree` cannot be used with real servers, which start empty")
+                    .hint("remove `tree`, or use the built-in servers"),
             );
         }
         let mut loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
@@ -58,7 +57,7 @@ pub fn is_tree_file(path: &Path) -> bool {
 }
 
 /// Reads the tree from a history file (`.jsonl`), a TOML file or a server's data directory.
-fn load(path: &Path, frame_bytes_max: usize) -> Result<LoadedTree, String> {
+fn load(path: &Path, frame_bytes_max: usize) -> Result<LoadedTree, Error> {
     let (tree, warnings) = if has_extension(path, "jsonl") {
         (read_history(path)?, Vec::new())
     } else if path.exists() && is_tree_file(path) {
@@ -74,7 +73,7 @@ fn load(path: &Path, frame_bytes_max: usize) -> Result<LoadedTree, String> {
 }
 
 /// Reads the initial tree of a history file.
-fn read_history(path: &Path) -> Result<InitialTree, String> {
+fn read_history(path: &Path) -> Result<InitialTree, Error> {
     let invalid = |reason: &dyn std::fmt::Display| format!("{}: {reason}", path.display());
     let file = File::open(path).map_err(|error| invalid(&error))?;
     let tree = znode::read_initial_tree(file).map_err(|fault| invalid(&fault))?;
@@ -86,7 +85,9 @@ fn read_history(path: &Path) -> Result<InitialTree, String> {
     // servers must list their own.
     let nodes = tree.nodes().iter().filter(|it| &*it.path != CONFIG_NODE);
     let (zxid, sessions) = (tree.zxid(), tree.sessions().clone());
-    InitialTree::new(zxid, sessions, nodes.cloned().collect()).map_err(|error| invalid(&error))
+    InitialTree::new(zxid, sessions, nodes.cloned().collect())
+        .map_err(|error| invalid(&error))
+        .map_err(Error::from)
 }
 
 /// Removes a leading `{here}/`, the placeholder for zabsim's working directory. The placeholder
@@ -99,7 +100,9 @@ pub(super) fn without_here(path: &str) -> &str {
 pub(super) fn read(top: &Table<'_>, scenario: &mut Scenario) -> Result<(), FormatError> {
     if let Some(value) = top.get("tree") {
         match value.str()? {
-            "" => return Err(value.error("`tree` is empty\nhint: specify a data directory")),
+            "" => {
+                return Err(value.error(error!("`tree` is empty").hint("specify a data directory")));
+            }
             path => scenario.tree = Some(without_here(path).to_owned()),
         }
     }

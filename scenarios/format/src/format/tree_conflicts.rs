@@ -3,13 +3,13 @@
 
 use super::Scenario;
 use zabsim_model::{InitialNode, InitialTree};
-use zabsim_types::{AclEntry, Perms};
+use zabsim_types::{AclEntry, Error, Perms, error};
 use zabsim_workloads::WorkloadKind;
 
 impl Scenario {
     /// Returns a message with a hint for each workload that conflicts with `tree`. A fully
     /// generated scenario may use any workload.
-    pub fn tree_conflicts(&self, tree: &InitialTree) -> Vec<String> {
+    pub fn tree_conflicts(&self, tree: &InitialTree) -> Vec<Error> {
         let is_used = |kind: &&WorkloadKind| {
             self.generate_all || self.workloads.iter().any(|it| it.kind == **kind)
         };
@@ -19,7 +19,7 @@ impl Scenario {
             .collect()
     }
 
-    fn tree_conflict(&self, kind: WorkloadKind, tree: &InitialTree) -> Option<String> {
+    fn tree_conflict(&self, kind: WorkloadKind, tree: &InitialTree) -> Option<Error> {
         use WorkloadKind::{Airflow, Barrier, Beam, Commitment, Members};
         let name = kind.name();
         let root = match kind.root() {
@@ -33,18 +33,16 @@ impl Scenario {
             format!("{root}/"),
         );
         if is_exclusive && tree.nodes().iter().any(|it| it.path.starts_with(&prefix)) {
-            return Some(format!(
-                "the workload {name} needs an empty {root}, but the starting tree has nodes there\n\
-                 hint: use another workload, or a tree without these nodes"
-            ));
+            return Some(error!("the workload {name} needs an empty {root}, but the starting tree has nodes there").hint("use another workload, or a tree without these nodes"));
         }
         let parent = tree.node(&root).or_else(|| tree.node("/"))?;
         (!self.plan.ensemble.skip_acl && !allows_children(parent)).then(|| {
-            format!(
+            error!(
                 "the workload {name} cannot create its nodes, because the starting tree has an ACL \
-                 on {}\nhint: set `skip_acl = true`, or use another workload",
+                 on {}",
                 parent.path
             )
+            .hint("set `skip_acl = true`, or use another workload")
         })
     }
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 use toml::{Table, Value};
 use zabsim_model::{InitialNode, InitialTree};
 use zabsim_types::text::quoted;
-use zabsim_types::{Acl, CONFIG_NODE, Data, Stat, ZPath, Zxid, parent_of, validate};
+use zabsim_types::{Acl, CONFIG_NODE, Data, Error, Stat, ZPath, Zxid, error, parent_of, validate};
 
 /// Maximum size of the file, and of all paths and data in the tree, in bytes.
 const BYTES_MAX: usize = 128 << 20;
@@ -25,15 +25,15 @@ pub const SYSTEM_NODES: [&str; 4] = ["/", "/zookeeper", "/zookeeper/quota", CONF
 pub type Nodes = BTreeMap<ZPath, Data>;
 
 /// Reads the file. `frame_bytes_max` is the size of the largest request that the servers accept.
-pub fn read(file: &Path, frame_bytes_max: usize) -> Result<Nodes, String> {
+pub fn read(file: &Path, frame_bytes_max: usize) -> Result<Nodes, Error> {
     let nodes =
         read_bounded(file, BYTES_MAX as u64, "tree").and_then(|text| parse(&text, frame_bytes_max));
-    nodes.map_err(|reason| format!("{}: {reason}", file.display()))
+    nodes.map_err(|reason| error!("{}: {reason}", file.display()))
 }
 
-fn parse(text: &str, frame_bytes_max: usize) -> Result<Nodes, String> {
+fn parse(text: &str, frame_bytes_max: usize) -> Result<Nodes, Error> {
     let with_syntax = |reason: String| {
-        format!("{reason}\nhint: write one line \"/path\" = \"data\" for each node")
+        error!("{reason}\nhint: write one line \"/path\" = \"data\" for each node")
     };
     let table: Table = (text.parse()).map_err(|error| {
         let at = toml::de::Error::span(&error).map_or(0, |span| span.start);
@@ -52,18 +52,16 @@ fn parse(text: &str, frame_bytes_max: usize) -> Result<Nodes, String> {
             )));
         };
         if path == CONFIG_NODE {
-            return Err(format!(
-                "{CONFIG_NODE} is written by the servers\nhint: remove that line"
-            ));
+            return Err(error!("{CONFIG_NODE} is written by the servers").hint("remove that line"));
         }
         let max_bytes = frame_bytes_max - CREATE_BYTES;
         if path.len() + data.len() > max_bytes {
-            return Err(format!(
-                "{} has {} bytes of data; path and data may have {max_bytes} together\n\
-                 hint: raise frame_bytes_max in the scenario",
+            return Err(error!(
+                "{} has {} bytes of data; path and data may have {max_bytes} together",
                 quoted(&path),
                 data.len()
-            ));
+            )
+            .hint("raise frame_bytes_max in the scenario"));
         }
         bytes += path.len() + data.len();
         nodes.insert(path.as_str().into(), Some(data.as_bytes().into()));
@@ -77,18 +75,19 @@ fn parse(text: &str, frame_bytes_max: usize) -> Result<Nodes, String> {
             nodes.insert(parent.into(), None);
         }
         if nodes.len() > NODES_MAX || bytes > BYTES_MAX {
-            return Err(format!(
+            return Err(error!(
                 "the tree exceeds the limit of {NODES_MAX} nodes or {} MiB of paths and data, \
-                 counting parents that are not listed\nhint: use a smaller tree",
+                 counting parents that are not listed",
                 BYTES_MAX >> 20
-            ));
+            )
+            .hint("use a smaller tree"));
         }
     }
     Ok(nodes)
 }
 
 /// Converts the nodes to a tree that a single transaction created.
-pub(super) fn to_initial_tree(mut nodes: Nodes) -> Result<InitialTree, String> {
+pub(super) fn to_initial_tree(mut nodes: Nodes) -> Result<InitialTree, Error> {
     let mut children = BTreeMap::<ZPath, i32>::new();
     for path in nodes
         .keys()
@@ -122,7 +121,7 @@ pub(super) fn to_initial_tree(mut nodes: Nodes) -> Result<InitialTree, String> {
         node
     };
     let nodes = nodes.into_iter().map(convert).collect();
-    InitialTree::new(zxid, BTreeMap::new(), nodes).map_err(|error| error.to_string())
+    InitialTree::new(zxid, BTreeMap::new(), nodes).map_err(|error| error!("{error}"))
 }
 
 #[cfg(test)]
@@ -149,7 +148,10 @@ mod tests {
         parse_node(1_048_526, FRAME_BYTES_MAX).expect("the node is within the limit");
         let reason =
             parse_node(1_048_527, FRAME_BYTES_MAX).expect_err("the node exceeds the limit");
-        assert!(reason.contains("1048527 bytes of data"), "{reason}");
+        assert!(
+            reason.to_string().contains("1048527 bytes of data"),
+            "{reason}"
+        );
         parse_node(1_048_527, 2 * FRAME_BYTES_MAX).expect("the limit was raised");
     }
 
@@ -161,6 +163,6 @@ mod tests {
         assert_eq!(paths, ["/a", "/a-b", "/a/b", "/a/b/c"]);
         let deep = format!("'{}' = ''", "/a".repeat(20_000));
         let reason = parse(&deep, FRAME_BYTES_MAX).expect_err("its parents take 400 MB");
-        assert!(reason.contains("128 MiB"), "{reason}");
+        assert!(reason.to_string().contains("128 MiB"), "{reason}");
     }
 }

@@ -13,10 +13,10 @@ use std::path::Path;
 use zabsim_compose::parse_number;
 use zabsim_simulator::spec::Ensemble;
 use zabsim_simulator::spec::settings::LIMIT_TICKS_MAX;
-use zabsim_types::ServerId;
 use zabsim_types::access::AccessControl;
 use zabsim_types::text::short;
 use zabsim_types::visible::visible;
+use zabsim_types::{Error, ServerId, error};
 
 /// The maximum size of a configuration file.
 const BYTES_MAX: u64 = 1 << 20;
@@ -121,7 +121,7 @@ fn without_prefixes(written: &Properties) -> Properties {
 
 /// Reads a `zoo.cfg`, and the dynamic configuration file that it names. Also returns warnings about
 /// the keys that a real server treats differently.
-pub(super) fn read(file: &Path) -> Result<(Ensemble, Vec<String>), String> {
+pub(super) fn read(file: &Path) -> Result<(Ensemble, Vec<String>), Error> {
     let located = |file: &Path, reason| format!("{}: {reason}", file.display());
     let load = |file: &Path| {
         let text = read_bounded(file, BYTES_MAX, "server configuration");
@@ -141,7 +141,7 @@ pub(super) fn read(file: &Path) -> Result<(Ensemble, Vec<String>), String> {
             } else {
                 Path::new(path)
             };
-            let hint = |reason| format!("{reason}\nhint: copy that file next to zoo.cfg");
+            let hint = |reason| error!("{reason}\nhint: copy that file next to zoo.cfg");
             read_members(&load(dynamic).map_err(hint)?)
                 .map_err(|reason| located(dynamic, reason))?
         }
@@ -152,7 +152,7 @@ pub(super) fn read(file: &Path) -> Result<(Ensemble, Vec<String>), String> {
 
 /// Parses the text of a `zoo.cfg` that lists the servers directly, without a dynamic configuration
 /// file.
-pub fn parse_zoo_cfg(text: &str) -> Result<Ensemble, String> {
+pub fn parse_zoo_cfg(text: &str) -> Result<Ensemble, Error> {
     let settings = without_prefixes(&java_properties::parse(text)?);
     let mut ensemble = read_members(&settings)?;
     apply_settings(&settings, &mut ensemble).map(|()| ensemble)
@@ -177,7 +177,7 @@ fn is_observer(server: &str) -> Option<bool> {
 }
 
 /// Reads the `server.N`, `group.N` and `weight.N` keys. Voters are renumbered from 1.
-fn read_members(settings: &Properties) -> Result<Ensemble, String> {
+fn read_members(settings: &Properties) -> Result<Ensemble, Error> {
     let with_prefix = |prefix: &'static str| {
         let entries = settings.iter();
         entries.filter_map(move |(key, (line, value))| {
@@ -190,21 +190,19 @@ fn read_members(settings: &Properties) -> Result<Ensemble, String> {
             Some((_, true)) => observers += 1,
             Some((id, false)) => voters.push(id),
             None => {
-                return Err(format!(
-                    "line {line}: invalid server\n\
-                     hint: write server.1=HOST:2888:3888, optionally followed by :observer"
-                ));
+                return Err(error!("line {line}: invalid server")
+                    .hint("write server.1=HOST:2888:3888, optionally followed by :observer"));
             }
         }
     }
     if voters.len() + observers > SERVERS_MAX as usize || voters.is_empty() && observers > 0 {
-        return Err(format!("expected 1 to {SERVERS_MAX} servers, with a voter"));
+        return Err(error!("expected 1 to {SERVERS_MAX} servers, with a voter"));
     }
     voters.sort_unstable();
     let voter = |id: &str, line: usize| {
         let index = voters.iter().position(|it| Ok(*it) == id.trim().parse());
         let server = index.map(|index| ServerId(index as u8 + 1));
-        server.ok_or_else(|| format!("line {line}: server {id:?} is not a voter"))
+        server.ok_or_else(|| error!("line {line}: server {id:?} is not a voter"))
     };
     let mut ensemble = Ensemble::of(voters.len().max(1) as u8);
     ensemble.observers = observers as u8;
@@ -214,7 +212,7 @@ fn read_members(settings: &Properties) -> Result<Ensemble, String> {
     }
     for (id, line, value) in with_prefix("weight.") {
         let weight = value.parse().ok().filter(|weight| *weight <= 1_000);
-        let weight = weight.ok_or_else(|| format!("line {line}: invalid weight {value:?}"))?;
+        let weight = weight.ok_or_else(|| error!("line {line}: invalid weight {value:?}"))?;
         ensemble.weights.insert(voter(id, line)?, weight);
     }
     Ok(ensemble)
@@ -222,9 +220,9 @@ fn read_members(settings: &Properties) -> Result<Ensemble, String> {
 
 /// Copies the timeouts, limits and feature flags from `settings` to `ensemble`. Fails if a value is
 /// out of range, or if the file does not look like a `zoo.cfg`.
-fn apply_settings(settings: &Properties, ensemble: &mut Ensemble) -> Result<(), String> {
+fn apply_settings(settings: &Properties, ensemble: &mut Ensemble) -> Result<(), Error> {
     if !settings.contains_key("tickTime") && !settings.contains_key("dataDir") {
-        return Err("neither tickTime nor dataDir is set\nhint: specify a zoo.cfg".to_owned());
+        return Err(error!("neither tickTime nor dataDir is set").hint("specify a zoo.cfg"));
     }
     let number = |key: &str, default: u32, min: u32, max: u32| {
         let Some((line, value)) = settings.get(key) else {
@@ -233,7 +231,8 @@ fn apply_settings(settings: &Properties, ensemble: &mut Ensemble) -> Result<(), 
         let found = parse_number(key, value).and_then(|found| u32::try_from(found).ok());
         let found = found.filter(|found| (min..=max).contains(found));
         found.ok_or_else(|| {
-            format!("line {line}: invalid {key} {value:?}\nhint: use a number from {min} to {max}")
+            error!("line {line}: invalid {key} {value:?}")
+                .hint(format!("use a number from {min} to {max}"))
         })
     };
     // No run is large or long enough to tell a value above `max` from `max`.
@@ -242,9 +241,9 @@ fn apply_settings(settings: &Properties, ensemble: &mut Ensemble) -> Result<(), 
     };
     let flag = |key: &str| (settings.get(key)).is_some_and(|it| it.1.eq_ignore_ascii_case("true"));
     let strict_flag = |key: &str| match settings.get(key) {
-        Some((line, value)) if !flag(key) && !value.eq_ignore_ascii_case("false") => Err(format!(
-            "line {line}: invalid {key} {value:?}\nhint: use true or false"
-        )),
+        Some((line, value)) if !flag(key) && !value.eq_ignore_ascii_case("false") => {
+            Err(error!("line {line}: invalid {key} {value:?}").hint("use true or false"))
+        }
         _ => Ok(flag(key)),
     };
     ensemble.tick_ms = number("tickTime", 3_000, 1, 3_600_000)?;

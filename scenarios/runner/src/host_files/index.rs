@@ -8,6 +8,7 @@ use std::path::Path;
 use zabsim_format::library::read_bounded;
 use zabsim_reports::RUN_BYTES_MAX;
 use zabsim_support::atomic_file::replace;
+use zabsim_types::Error;
 use zabsim_types::visible::visible_json;
 
 /// The file name of the index. No hostname contains an underscore, so this name cannot collide with
@@ -77,7 +78,7 @@ impl Index {
     }
 
     /// Atomically replaces the index of `directory`.
-    pub(super) fn write(&self, directory: &Path) -> Result<(), String> {
+    pub(super) fn write(&self, directory: &Path) -> Result<(), Error> {
         let json = serde_json::to_string_pretty(self).map_err(|error| error.to_string())?;
         replace(&directory.join(FILE), &(visible_json(&json) + "\n"))
     }

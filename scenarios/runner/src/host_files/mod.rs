@@ -26,8 +26,8 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use zabsim_driver::outputs;
 use zabsim_simulator::spec::limits::{CHANGES_SUFFIX, HostDirectories};
-use zabsim_types::counted;
 use zabsim_types::run::{RunReport, Verdict};
+use zabsim_types::{Error, counted, error};
 
 /// The subdirectory of a saved run that holds the hosts' files.
 pub const DIRECTORY: &str = "hosts";
@@ -72,7 +72,7 @@ pub fn save(
     dir: &Path,
     report: &RunReport,
     hosts: Option<HostDirectories>,
-) -> Result<Option<Summary>, String> {
+) -> Result<Option<Summary>, Error> {
     let target = dir.join(DIRECTORY);
     remove_earlier(&target)?;
     let has_failed = report.verdict != Verdict::Pass || !report.as_expected();
@@ -90,32 +90,32 @@ pub fn save(
 ///
 /// # Errors
 /// Fails at the first file that cannot be copied.
-pub fn copy_saved(from: &Path, to: &Path) -> Result<(), String> {
+pub fn copy_saved(from: &Path, to: &Path) -> Result<(), Error> {
     let (source, target) = (from.join(DIRECTORY), to.join(DIRECTORY));
     if Index::read(&source).is_none() || target.symlink_metadata().is_ok() {
         return Ok(());
     }
     fs::create_dir_all(to)
         .and_then(|()| create_private_directory(&target))
-        .map_err(|error| format!("cannot create {}: {error}", target.display()))?;
+        .map_err(|error| error!("cannot create {}: {error}", target.display()))?;
     for file in Listing::of(&source, &[""]).files {
         let original = source.join(&file.path);
         copy_range(&original, &target.join(&file.path), 0, file.bytes)
-            .map_err(|error| format!("cannot copy {}: {error}", original.display()))?;
+            .map_err(|error| error!("cannot copy {}: {error}", original.display()))?;
     }
     Ok(())
 }
 
 /// Removes `target` if an earlier [`keep`] wrote it. Fails, and removes nothing, if other files
 /// were added to it since.
-fn remove_earlier(target: &Path) -> Result<(), String> {
+fn remove_earlier(target: &Path) -> Result<(), Error> {
     if Index::read(target).is_none() {
         return Ok(());
     }
     outputs::require_replaceable_tree(target)?;
     let name = target.display();
     fs::remove_dir_all(target).map_err(|error| {
-        format!("cannot remove {name}: {error}\nhint: delete it, and save the run again")
+        error!("cannot remove {name}: {error}").hint("delete it, and save the run again")
     })
 }
 
@@ -126,16 +126,17 @@ fn keep(
     names: &[String],
     target: &Path,
     limits: Limits,
-) -> Result<Option<Summary>, String> {
+) -> Result<Option<Summary>, Error> {
     let Listing { files, mut skipped } = Listing::of(root, names);
     if files.is_empty() {
         return Ok(None);
     }
     create_private_directory(target).map_err(|error| {
-        format!(
-            "cannot keep the hosts' files in {}: {error}\nhint: save the run to another directory",
+        error!(
+            "cannot keep the hosts' files in {}: {error}",
             target.display()
         )
+        .hint("save the run to another directory")
     })?;
     let selected = selection::select(root, files, limits, &mut skipped);
     // Write the index first, so that a later save can replace an interrupted copy.

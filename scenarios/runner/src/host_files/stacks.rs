@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use zabsim_simulator::debugger::{HostState, StoppedRun};
 use zabsim_simulator::spec::limits::HostDirectories;
 use zabsim_support::atomic_file::replace;
-use zabsim_types::Time;
 use zabsim_types::run::{CheckKind, RunReport};
 use zabsim_types::visible::{expand_tabs, shown};
+use zabsim_types::{Error, Time, error};
 
 /// The file name in [`DIRECTORY`]. No hostname contains an underscore, so this name cannot collide
 /// with a host's directory.
@@ -77,7 +77,7 @@ pub fn save_stacks(
     dir: &Path,
     report: &RunReport,
     hosts: Option<HostDirectories>,
-) -> Result<Option<PathBuf>, String> {
+) -> Result<Option<PathBuf>, Error> {
     let hosts = hosts
         .filter(|_| needs_stacks(report))
         .map_or(Vec::new(), |it| it.take_stacks());
@@ -103,7 +103,7 @@ pub fn save_stacks(
 
 /// Writes [`STACKS_FILE`] to the run that is saved in `dir`, and lists it in the index. Creates the hosts'
 /// directory if they had no files.
-pub(crate) fn add_file(dir: &Path, stacks: &str) -> Result<PathBuf, String> {
+pub(crate) fn add_file(dir: &Path, stacks: &str) -> Result<PathBuf, Error> {
     let (target, mut text) = (&dir.join(DIRECTORY), shown(stacks).to_string());
     if text.len() > BYTES_MAX {
         let end = (0..=BYTES_MAX).rfind(|end| text.is_char_boundary(*end));
@@ -114,10 +114,8 @@ pub(crate) fn add_file(dir: &Path, stacks: &str) -> Result<PathBuf, String> {
         None => {
             create_private_directory(target).map_err(|error| {
                 let name = target.display();
-                format!(
-                    "cannot keep the stacks in {name}: {error}\n\
-                     hint: save the run to another directory"
-                )
+                error!("cannot keep the stacks in {name}: {error}")
+                    .hint("save the run to another directory")
             })?;
             Index::new(Vec::new(), Vec::new())
         }

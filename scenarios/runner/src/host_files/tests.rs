@@ -1,6 +1,7 @@
 //! Tests the copy policy on directories that stand in for those of a run.
 
 use super::*;
+use zabsim_types::Error;
 
 /// A run's directory with the hosts `a` and `b`, and a directory to save their files to.
 struct Fixture(tempfile::TempDir);
@@ -32,7 +33,7 @@ impl Fixture {
         fs::write(path, text).expect("a writable file");
     }
 
-    fn keep(&self, limits: Limits) -> Result<Option<Summary>, String> {
+    fn keep(&self, limits: Limits) -> Result<Option<Summary>, Error> {
         let names = ["a", "b"].map(String::from);
         keep(&self.path("run"), &names, &self.target(), limits)
     }
@@ -159,7 +160,10 @@ fn a_directory_of_the_user_is_left_alone() {
     fixture.write("saved/hosts/a/file", "mine");
     remove_earlier(&fixture.target()).expect("nothing to remove");
     let error = fixture.keep(LIMITS).expect_err("the directory exists");
-    assert!(error.contains("cannot keep the hosts' files"), "{error}");
+    assert!(
+        error.to_string().contains("cannot keep the hosts' files"),
+        "{error}"
+    );
     assert_eq!(fixture.saved(), ["a/file=mine"]);
 }
 
@@ -169,7 +173,7 @@ fn an_earlier_copy_is_removed_unless_the_user_added_to_it() {
     fixture.keep(LIMITS).expect("no error");
     fixture.write("saved/hosts/a/notes", "mine");
     let error = remove_earlier(&fixture.target()).expect_err("a file was added");
-    assert!(error.contains("hosts/a/notes"), "{error}");
+    assert!(error.to_string().contains("hosts/a/notes"), "{error}");
     assert_eq!(fixture.saved(), ["a/file=1", "a/notes=mine"]);
 
     fs::remove_file(fixture.path("saved/hosts/a/notes")).expect("the file exists");

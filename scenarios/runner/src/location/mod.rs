@@ -20,10 +20,10 @@ use zabsim_simulator::{
     ExternalInput, HostEvent, HostView, Printed, ProgramEvent, ProgramSpec, RecordedInputs,
     RunContext, parse_seed, read_stacks,
 };
-use zabsim_types::Time;
 use zabsim_types::behavior::{Location, Site, Step};
 use zabsim_types::stack::Stack;
 use zabsim_types::visible::visible_json;
+use zabsim_types::{Error, Time};
 
 /// The maximum size of the file.
 const BYTES_MAX: u64 = 4 << 20;
@@ -44,7 +44,7 @@ pub fn read(dir: &Path) -> Option<Location> {
 
 /// Writes the location of a run's bug to `dir`, or removes that of an earlier run. The run's hosts
 /// must have been dropped, so that another execution gets the same directory.
-pub(super) fn save(finished: &Finished, dir: &Path) -> Result<(), String> {
+pub(super) fn save(finished: &Finished, dir: &Path) -> Result<(), Error> {
     let file = dir.join(Location::FILE);
     let Some(location) = locate(finished, dir) else {
         outputs::remove(&file, Kind::Part);

@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 use std::path::Path;
 use zabsim_format::format::Scenario;
 use zabsim_format::library::read_bounded;
-use zabsim_simulator::{ResolvedCommands, SetupError, pin_commands, resolve_commands};
+use zabsim_simulator::{ResolvedCommands, pin_commands, resolve_commands};
+use zabsim_types::Error;
 
 /// The file's name in the directory of a run.
 pub const FILE: &str = "commands.json";
@@ -29,7 +30,7 @@ struct File {
 
 /// Finds the executables that the scenario's programs and real servers would start. Its
 /// variables must be resolved.
-pub fn resolve(scenario: &Scenario) -> Result<ResolvedCommands, SetupError> {
+pub fn resolve(scenario: &Scenario) -> Result<ResolvedCommands, Error> {
     resolve_commands(
         &scenario.programs,
         scenario.plan.ensemble.real_servers.as_ref(),

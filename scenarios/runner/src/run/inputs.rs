@@ -17,7 +17,7 @@ use zabsim_model::intake::{json, json_error_message};
 use zabsim_simulator::{
     ConnectionId, ExternalInput, ExternalSettings, HostEvent, ProgramEvent, RecordedInputs,
 };
-use zabsim_types::{ClaimEnd, ClientFrame, ProgramId, ServerId, SessionId, Time};
+use zabsim_types::{ClaimEnd, ClientFrame, Error, ProgramId, ServerId, SessionId, Time, error};
 
 /// The file name in the directory of a saved run.
 pub const FILE: &str = "inputs.jsonl";
@@ -176,21 +176,20 @@ pub(crate) fn write(out: &mut dyn Write, recorded: &RecordedInputs) -> io::Resul
 }
 
 /// Reads an input file. Fails unless it has `count` inputs, the number in the run's report.
-pub fn read(file: &Path, count: u64) -> Result<RecordedInputs, String> {
+pub fn read(file: &Path, count: u64) -> Result<RecordedInputs, Error> {
     Ok(read_with_schema(file, count)?.0)
 }
 
 /// Like [`read`], but also returns the file's format version.
-pub fn read_with_schema(file: &Path, count: u64) -> Result<(RecordedInputs, u32), String> {
+pub fn read_with_schema(file: &Path, count: u64) -> Result<(RecordedInputs, u32), Error> {
     let name = file.display();
     let text = read_bounded(file, BYTES_MAX, "input recording").map_err(|reason| {
-        format!(
-            "{name}: {reason}\n\
-             hint: the run had external input and needs this file, so copy the run's whole \
-             directory"
+        error!("{name}: {reason}").hint(
+            "the run had external input and needs this file, so copy the run's whole \
+             directory",
         )
     })?;
-    parse(&text, count).map_err(|(line, reason)| format!("{name}:{line}: {reason}"))
+    parse(&text, count).map_err(|(line, reason)| error!("{name}:{line}: {reason}"))
 }
 
 /// Converts the text back to one object per line if another tool reformatted it.
@@ -236,12 +235,12 @@ fn parse(text: &str, count: u64) -> Result<(RecordedInputs, u32), (usize, String
         (number, Line::Settings { schema, .. }) => {
             let reason =
                 format!("written with schema {schema}; this build reads schemas 1 to {SCHEMA}");
-            return Err((number, reason));
+            return Err((number, reason.into()));
         }
         (number, _) => {
             return Err((
                 number,
-                "the first line must have the type `settings`".to_string(),
+                "the first line must have the type `settings`".into(),
             ));
         }
     };
@@ -309,12 +308,12 @@ fn parse(text: &str, count: u64) -> Result<(RecordedInputs, u32), (usize, String
                 let reason = format!(
                     "the file belongs to another run: it has {found} inputs, expected {count}"
                 );
-                return Err((number, reason));
+                return Err((number, reason.into()));
             }
             Line::Settings { .. } => {
                 return Err((
                     number,
-                    "only the first line may have the type `settings`".to_string(),
+                    "only the first line may have the type `settings`".into(),
                 ));
             }
         };
@@ -416,15 +415,18 @@ mod tests {
     fn truncated_or_mismatched_inputs_are_rejected() {
         let text = text_of(&recorded());
         let (_, reason) = parse(&text, 5).expect_err("the number of inputs differs");
-        assert!(reason.contains("9 inputs, expected 5"), "{reason}");
+        assert!(
+            reason.to_string().contains("9 inputs, expected 5"),
+            "{reason}"
+        );
         let cut = text
             .rsplit_once("{\"type\":\"end\"")
             .expect("the text has an end line")
             .0;
         let (line, reason) = parse(cut, 9).expect_err("the end line is missing");
         assert_eq!(line, 10);
-        assert!(reason.contains("truncated"), "{reason}");
+        assert!(reason.to_string().contains("truncated"), "{reason}");
         let (_, reason) = parse("", 0).expect_err("the text is empty");
-        assert!(reason.contains("`settings`"), "{reason}");
+        assert!(reason.to_string().contains("`settings`"), "{reason}");
     }
 }

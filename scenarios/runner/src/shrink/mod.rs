@@ -56,6 +56,7 @@ use passes::Scenarios;
 use zabsim_driver::shrink::{Found, Search, Shrinker};
 use zabsim_format::format::Scenario;
 use zabsim_types::run::Violation;
+use zabsim_types::{Error, error};
 
 /// The maximum number of seeds to try for one candidate. The search rejects a candidate if none of
 /// these seeds reproduces the failure.
@@ -104,16 +105,17 @@ pub struct Shrunk {
 
 impl Shrunk {
     /// Verifies that the scenario also fails without a checkpoint, as `zabsim run` executes it.
-    pub fn verify_without_checkpoint(&self, runner: &dyn Runner) -> Result<(), String> {
+    pub fn verify_without_checkpoint(&self, runner: &dyn Runner) -> Result<(), Error> {
         let is_cold = !runner.has_checkpoints() || self.scenario.plan.branching.is_empty();
         if is_cold || !self.scenario.has_processes() || runner.is_over() {
             return Ok(());
         }
         match runner.attempt_without_checkpoint(&self.scenario, self.seed, &self.fingerprint) {
             Attempt::Shows(_) | Attempt::NoRun => Ok(()),
-            Attempt::Otherwise(_) => Err("the shrunk scenario fails only from a checkpoint\n\
-                 hint: shrink it again with --cold --force, and report this bug in zabsim"
-                .to_string()),
+            Attempt::Otherwise(_) => {
+                Err(error!("the shrunk scenario fails only from a checkpoint")
+                    .hint("shrink it again with --cold --force, and report this bug in zabsim"))
+            }
         }
     }
 
@@ -121,16 +123,16 @@ impl Shrunk {
     ///
     /// [`shrink`] reduces whichever failure its first run shows. That failure can differ from the
     /// original one, for example if the run exceeds a time limit or starts other executables.
-    pub fn verify_check(&self, check: &str) -> Result<(), String> {
+    pub fn verify_check(&self, check: &str) -> Result<(), Error> {
         if self.fingerprint.check == check {
             return Ok(());
         }
-        Err(format!(
-            "the run now violates {} instead of {check}: {}\n\
-             hint: shrink it in the directory and with the PATH of the original run",
+        Err(error!(
+            "the run now violates {} instead of {check}: {}",
             self.fingerprint.check,
             zabsim_reports::in_words(&self.violation)
-        ))
+        )
+        .hint("shrink it in the directory and with the PATH of the original run"))
     }
 }
 

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use zabsim_driver::outputs::{self, Kind};
 use zabsim_format::format::{BYTES_MAX, Scenario};
 use zabsim_format::library::read_bounded;
+use zabsim_types::Error;
 
 /// The size of a scenario. Sizes are compared field by field. Workloads come first because one
 /// workload outweighs any list of explicit operations.
@@ -49,7 +50,7 @@ impl<'a> Kept<'a> {
 
     /// Writes `shrunk` unless an earlier search left a better scenario. Returns whether it was
     /// written.
-    pub fn put(&mut self, shrunk: &Shrunk) -> Result<bool, String> {
+    pub fn put(&mut self, shrunk: &Shrunk) -> Result<bool, Error> {
         let (file, runner) = (&self.file, self.runner);
         let existing = *self.existing.get_or_insert_with(|| {
             existing_size(file, shrunk, runner)

@@ -16,6 +16,7 @@ use zabsim_format::format::Scenario;
 use zabsim_format::library::{self, LIBRARY};
 use zabsim_runner::shrink::{Attempt, Runner};
 use zabsim_simulator::spec::limits::address_space_mib;
+use zabsim_types::Error;
 use zabsim_types::run::Verdict;
 
 #[derive(clap::Args)]
@@ -46,7 +47,7 @@ pub(super) struct Arguments {
     from: Option<String>,
 }
 
-pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let mut bugs = resolve_names(&arguments.bugs)?;
     let mut results = Results::read(&arguments.results)?;
     if arguments.bugs.is_empty() {
@@ -68,7 +69,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         let measurement = results.of(bug);
         let adopted = adopt_one(arguments, bug, &measurement, &shrink_runs, output)?;
         if let Some(reason) = shrink_runs.broken() {
-            return Err(reason.to_string());
+            return Err(reason.to_string().into());
         }
         if stop.is_set() {
             break;
@@ -118,7 +119,7 @@ fn adopt_one(
     measurement: &Measurement,
     runner: &dyn Runner,
     output: &mut Output<'_>,
-) -> Result<Option<(Script, String)>, String> {
+) -> Result<Option<(Script, String)>, Error> {
     for (exposing, check) in exposing_runs(arguments, bug, measurement, runner)? {
         match script(bug, &check, &exposing, arguments.budget, runner) {
             Ok(script) => return Ok(Some((script, check))),
@@ -139,7 +140,7 @@ fn exposing_runs(
     bug: Bug,
     measurement: &Measurement,
     runner: &dyn Runner,
-) -> Result<Vec<(ExposingRun, String)>, String> {
+) -> Result<Vec<(ExposingRun, String)>, Error> {
     if let Some(name) = &arguments.from {
         let scenario = library::find(name).map_err(|error| error.to_string())?;
         return Ok(first_exposing_run(bug, name, &scenario, runner)

@@ -7,6 +7,7 @@ use crate::bug_catalog::scripts::{self, MUST_FAIL, SEEDS, expected_check, is_rea
 use std::path::PathBuf;
 use zabsim_bugs::Bug;
 use zabsim_simulator::parse_seeds;
+use zabsim_types::Error;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -33,7 +34,7 @@ pub(super) struct Arguments {
     verbose: bool,
 }
 
-pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let bugs = resolve_names(&arguments.bugs)?;
     let results = read_results(arguments.results.as_deref())?;
     let seeds = parse_seeds(&arguments.seeds)?;
@@ -77,7 +78,7 @@ pub(super) fn check(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
 
 /// For a bug without a script, verifies that some run reaches the code that the bug changes.
 /// Returns the problems, and increments `unscripted_count` if there are none.
-fn check_unscripted(bug: Bug, unscripted_count: &mut u64) -> Result<Vec<String>, String> {
+fn check_unscripted(bug: Bug, unscripted_count: &mut u64) -> Result<Vec<String>, Error> {
     if is_reached(bug)? {
         *unscripted_count += 1;
         return Ok(Vec::new());

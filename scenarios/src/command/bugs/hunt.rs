@@ -14,6 +14,7 @@ use zabsim_campaign::{CampaignScenario, Catch, Hunt, MAJORITY, RANGES, Stop};
 use zabsim_runner::run::display_seed;
 use zabsim_runner::version::COMMIT;
 use zabsim_simulator::spec::limits::address_space_mib;
+use zabsim_types::Error;
 
 #[derive(clap::Args)]
 pub(super) struct Arguments {
@@ -66,7 +67,7 @@ pub(super) struct Arguments {
     watchdog: u64,
 }
 
-pub(super) fn hunt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn hunt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let bugs = resolve_names(&arguments.bugs)?;
     let mut results = Results::read(&arguments.out)?;
     let out_dir = arguments.out.parent();
@@ -128,7 +129,7 @@ fn hunt_first_detection(
     seeds: u64,
     stop: &Stop,
     output: &mut Output<'_>,
-) -> Result<u8, String> {
+) -> Result<u8, Error> {
     let (mut done, mut undetected) = (0, Vec::new());
     for bug in bugs {
         let Some(catches) = hunt_one(arguments, *bug, seeds, stop, output)? else {
@@ -171,7 +172,7 @@ fn hunt_one(
     seeds: u64,
     stop: &Stop,
     output: &mut Output<'_>,
-) -> Result<Option<Vec<Catch>>, String> {
+) -> Result<Option<Vec<Catch>>, Error> {
     let home = home_scenarios::load(bug).map_err(|error| error.to_string())?;
     let hunt = Hunt {
         subject: CampaignScenario {

@@ -3,6 +3,7 @@
 
 use std::path::Path;
 use std::process::Command;
+use zabsim_types::{Error, error};
 
 /// The Cargo manifest of the mutation tester, relative to the repository root.
 const MANIFEST: &str = "tests/mutants/Cargo.toml";
@@ -36,11 +37,10 @@ pub(super) struct Arguments {
     profile: String,
 }
 
-pub(super) fn mutants(arguments: &Arguments) -> Result<u8, String> {
+pub(super) fn mutants(arguments: &Arguments) -> Result<u8, Error> {
     if !Path::new(MANIFEST).exists() {
-        return Err(format!(
-            "cannot find {MANIFEST}\n\
-             hint: this command mutates zabsim's sources, so run it in the root of a zabsim clone"
+        return Err(error!("cannot find {MANIFEST}").hint(
+            "this command mutates zabsim's sources, so run it in the root of a zabsim clone",
         ));
     }
     let mut cargo = Command::new("cargo");
@@ -54,11 +54,9 @@ pub(super) fn mutants(arguments: &Arguments) -> Result<u8, String> {
         .args(arguments.only.iter().map(|only| format!("--only={only}")));
     match cargo.status() {
         Ok(status) if status.success() => Ok(0),
-        Ok(status) => Err(format!(
-            "mutation testing failed ({status})\nhint: see cargo's output above"
-        )),
-        Err(error) => Err(format!(
-            "cannot run cargo: {error}\nhint: install a Rust toolchain"
-        )),
+        Ok(status) => {
+            Err(error!("mutation testing failed ({status})").hint("see cargo's output above"))
+        }
+        Err(error) => Err(error!("cannot run cargo: {error}").hint("install a Rust toolchain")),
     }
 }

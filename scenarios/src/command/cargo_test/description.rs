@@ -5,10 +5,11 @@ use zabsim_driver::cargo::Description;
 use zabsim_format::format::Scenario;
 use zabsim_simulator::spec::FaultGoal;
 use zabsim_simulator::{ClaimSpec, ProgramSpec, RequiredHolder};
+use zabsim_types::{Error, error};
 
-pub(super) fn scenario(mut description: Description) -> Result<Scenario, String> {
+pub(super) fn scenario(mut description: Description) -> Result<Scenario, Error> {
     let invalid = |error| {
-        format!("cannot read the test's programs: {error}\nhint: use the test's version of zabsim")
+        error!("cannot read the test's programs: {error}").hint("use the test's version of zabsim")
     };
     let mut scenario = Scenario::parse("test", "name = \"test\"").map_err(|it| it.to_string())?;
     (scenario.plan, scenario.strict) = (description.plan()?, description.0["strict"] == true);

@@ -15,9 +15,10 @@ use zabsim_driver::cargo::{
 use zabsim_format::format::{BYTES_MAX, Scenario};
 use zabsim_format::library::{has_extension, read_bounded};
 use zabsim_simulator::divergence;
+use zabsim_types::{Error, error};
 
 const INPUT_HINT: &str =
-    "hint: restore the test's input; under proptest, keep the regressions file that it wrote";
+    "restore the test's input; under proptest, keep the regressions file that it wrote";
 
 /// A failure, and the package that has its test.
 pub(super) struct CargoFailure {
@@ -30,26 +31,25 @@ pub(super) struct CargoFailure {
     inputs: Inputs,
 }
 
-pub(super) fn read_record(file: &Path) -> Result<Record, String> {
+pub(super) fn read_record(file: &Path) -> Result<Record, Error> {
     read_bounded(file, BYTES_MAX, "script")
         .and_then(|it| Record::parse(&it))
-        .map_err(|it| format!("{}: {it}", file.display()))
+        .map_err(|it| error!("{}: {it}", file.display()))
 }
 
 /// Returns a path that also works in the test's working directory.
-pub(super) fn absolute(path: &Path) -> Result<String, String> {
+pub(super) fn absolute(path: &Path) -> Result<String, Error> {
     let absolute = std::path::absolute(path)
         .ok()
         .and_then(|it| it.to_str().map(String::from));
-    absolute.ok_or_else(|| format!("invalid path {path:?}\nhint: use a path in UTF-8"))
+    absolute.ok_or_else(|| error!("invalid path {path:?}").hint("use a path in UTF-8"))
 }
 
 /// Fails if one of the `options` is set. Each is a flag that has no meaning for a Cargo test.
-pub(super) fn reject(options: &[(&str, bool)]) -> Result<(), String> {
+pub(super) fn reject(options: &[(&str, bool)]) -> Result<(), Error> {
     match options.iter().find(|it| it.1) {
-        Some((flag, _)) => Err(format!(
-            "{flag} does not apply to a Cargo test\nhint: omit it, and change the test instead"
-        )),
+        Some((flag, _)) => Err(error!("{flag} does not apply to a Cargo test")
+            .hint("omit it, and change the test instead")),
         None => Ok(()),
     }
 }
@@ -59,7 +59,7 @@ impl CargoFailure {
     pub(super) fn open(
         path: &Path,
         output: &mut Output<'_>,
-    ) -> Result<Option<CargoFailure>, String> {
+    ) -> Result<Option<CargoFailure>, Error> {
         let file = match (path.is_dir(), has_extension(path, "json")) {
             (true, _) => path.join(SCRIPT_FILE),
             (false, true) => path.with_file_name(SCRIPT_FILE),
@@ -81,7 +81,7 @@ impl CargoFailure {
         };
         (smallest.test, smallest.aimed) = (record.test.clone(), None);
         let package =
-            Package::find(&record.test).map_err(|it| format!("{}: {it}", file.display()))?;
+            Package::find(&record.test).map_err(|it| error!("{}: {it}", file.display()))?;
         output.progress(&format!(
             "building and running the test {} of {}",
             record.test.name, record.test.package
@@ -111,7 +111,7 @@ impl CargoFailure {
 
     /// Sends `request` for each input that may be the failing one, and returns at least one
     /// response. Each comes with the record that leads to its input.
-    fn ask_each<T: DeserializeOwned>(&self, request: &Request) -> Result<Vec<(Record, T)>, String> {
+    fn ask_each<T: DeserializeOwned>(&self, request: &Request) -> Result<Vec<(Record, T)>, Error> {
         let (mut responses, mut problem) = (Vec::new(), String::new());
         for record in self.inputs.candidates(&request.record) {
             let request = Request {
@@ -122,18 +122,18 @@ impl CargoFailure {
                 Ok(response) => responses.push((request.record, response)),
                 // The other inputs prove nothing if this one was the failing one.
                 Err(Refusal::Failed(reason)) if request.task == Task::Verify => return Err(reason),
-                Err(reason) => problem = reason.into(),
+                Err(reason) => problem = Error::from(reason).to_string(),
             }
         }
         if responses.is_empty() {
-            Err(problem)
+            Err(problem.into())
         } else {
             Ok(responses)
         }
     }
 
     /// Sends a request whose record comes from [`Self::run`].
-    pub(super) fn ask<T: DeserializeOwned>(&self, request: &Request) -> Result<T, String> {
+    pub(super) fn ask<T: DeserializeOwned>(&self, request: &Request) -> Result<T, Error> {
         Ok(self.package.ask(request, self.inputs)?)
     }
 
@@ -142,7 +142,7 @@ impl CargoFailure {
         &self,
         record: &Record,
         trace_hash: &str,
-    ) -> Result<(Record, RunResponse), String> {
+    ) -> Result<(Record, RunResponse), Error> {
         let hosts = Some(self.file.with_file_name(divergence::FILE)).filter(|it| it.is_file());
         let request = Request {
             file: hosts.map_or(Ok(String::new()), |it| absolute(&it))?,
@@ -154,28 +154,29 @@ impl CargoFailure {
     }
 
     /// Like [`Self::run`] for the smallest record, which must still fail.
-    pub(super) fn reproduce(&self) -> Result<(Record, RunResponse), String> {
+    pub(super) fn reproduce(&self) -> Result<(Record, RunResponse), Error> {
         Some(self.run(&self.smallest, "")?)
             .filter(|(_, run)| run.violation.is_some())
             .ok_or_else(|| {
-                format!(
-                    "{}: the test does not reproduce this failure\n\
-                 hint: use the code and the input that failed, or check a fix with `zabsim verify`",
+                error!(
+                    "{}: the test does not reproduce this failure",
                     self.file.display()
                 )
+                .hint("use the code and the input that failed, or check a fix with `zabsim verify`")
             })
     }
 
     /// Sends a request to verify the fix, and returns the worst result of the inputs.
-    pub(super) fn verify(&self, request: &Request) -> Result<Verified, String> {
+    pub(super) fn verify(&self, request: &Request) -> Result<Verified, Error> {
         if self.inputs == Inputs::Generated {
             let trace_hash = || self.run(&self.smallest, "").map(|(_, run)| run.trace_hash);
             let first = trace_hash()?;
             if trace_hash()? != first || trace_hash()? != first {
-                return Err(format!(
-                    "{}: the test differs in each execution, so a pass would prove nothing\n{INPUT_HINT}",
+                return Err(error!(
+                    "{}: the test differs in each execution, so a pass would prove nothing",
                     self.file.display()
-                ));
+                )
+                .hint(INPUT_HINT));
             }
         }
         let mut responses = self.ask_each::<Verified>(request)?;
@@ -184,7 +185,7 @@ impl CargoFailure {
     }
 
     /// Returns the run with this trace hash as a scenario, and the directory in which it runs.
-    pub(super) fn scenario(&self, trace_hash: &str) -> Result<(Scenario, &Path), String> {
+    pub(super) fn scenario(&self, trace_hash: &str) -> Result<(Scenario, &Path), Error> {
         let record = match self.inputs {
             Inputs::Generated => self.record.clone(),
             Inputs::Persisted(_) => self.run(&self.record, trace_hash)?.0,

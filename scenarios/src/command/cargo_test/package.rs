@@ -11,6 +11,7 @@ use std::{env, fs};
 use zabsim_driver::cargo::{
     REQUEST_FILE, REQUEST_VARIABLE, RESPONSE_FILE, Record, Request, Task, TestCall,
 };
+use zabsim_types::{Error, error};
 
 /// Makes proptest run only the inputs in its regressions file.
 const NO_NEW_INPUTS: (&str, &str) = ("PROPTEST_CASES", "0");
@@ -62,14 +63,14 @@ impl Inputs {
 /// The reason why a request has no result.
 pub(super) enum Refusal {
     /// The test never made the call of the record.
-    NotReached(String),
+    NotReached(Error),
     /// Any other problem.
-    Failed(String),
+    Failed(Error),
 }
 
-impl From<Refusal> for String {
-    fn from((Refusal::NotReached(text) | Refusal::Failed(text)): Refusal) -> String {
-        text
+impl From<Refusal> for Error {
+    fn from((Refusal::NotReached(error) | Refusal::Failed(error)): Refusal) -> Error {
+        error
     }
 }
 
@@ -84,11 +85,11 @@ fn cargo() -> Command {
     Command::new(env::var_os("CARGO").unwrap_or("cargo".into()))
 }
 
-fn execute(command: &mut Command) -> Result<Output, String> {
+fn execute(command: &mut Command) -> Result<Output, Error> {
     command
         .stdin(Stdio::null())
         .output()
-        .map_err(|it| format!("cannot start cargo: {it}\nhint: add it to the PATH"))
+        .map_err(|it| error!("cannot start cargo: {it}").hint("add it to the PATH"))
 }
 
 fn last_lines(bytes: &[u8]) -> String {
@@ -106,7 +107,7 @@ fn items(array: &Value) -> impl Iterator<Item = &Value> {
 }
 
 impl Package {
-    pub(super) fn find(test: &TestCall) -> Result<Package, String> {
+    pub(super) fn find(test: &TestCall) -> Result<Package, Error> {
         let output = execute(cargo().args(["metadata", "--no-deps", "--format-version=1"]))?;
         let metadata: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
         let options =
@@ -115,13 +116,13 @@ impl Package {
         let mut packages = items(&metadata["packages"])
             .filter(|it| test.package.is_empty() || it["name"] == test.package);
         let Some(package) = packages.find(|it| !options(&it["targets"]).is_empty()) else {
-            return Err(format!(
-                "the current workspace has no package {:?} with the target {:?}\n{}\
-                 hint: run this command in the project of the test",
+            return Err(error!(
+                "the current workspace has no package {:?} with the target {:?}\n{}",
                 test.package,
                 test.target,
-                last_lines(&output.stderr)
-            ));
+                last_lines(&output.stderr).trim_end()
+            )
+            .hint("run this command in the project of the test"));
         };
         let [name, manifest] =
             ["name", "manifest_path"].map(|key| package[key].as_str().unwrap_or_default());
@@ -153,10 +154,10 @@ impl Package {
     }
 
     /// Finds out whether proptest has stored inputs for the test.
-    pub(super) fn inputs(&self, record: &Record) -> Result<Inputs, String> {
+    pub(super) fn inputs(&self, record: &Record) -> Result<Inputs, Error> {
         let count = |variables: &[_]| {
             let (response, _) = self.send(&Request::new(Task::Count, record), variables)?;
-            Ok::<_, String>(response["calls"].as_u64().unwrap_or(0) as u32)
+            Ok::<_, Error>(response["calls"].as_u64().unwrap_or(0) as u32)
         };
         Ok(match count(&[NO_NEW_INPUTS])? {
             calls if calls > 0 && calls > count(&[NO_NEW_INPUTS, NO_PERSISTENCE])? => {
@@ -183,17 +184,22 @@ impl Package {
         match response["error"].as_str() {
             Some(problem) => Err(Refusal::Failed(problem.into())),
             None if response.is_object() => serde_json::from_value(response).map_err(|error| {
-                Refusal::Failed(format!(
-                    "invalid response of the test: {error}\nhint: use the test's version of zabsim"
-                ))
+                Refusal::Failed(
+                    error!("invalid response of the test: {error}")
+                        .hint("use the test's version of zabsim"),
+                )
             }),
-            None => Err(Refusal::NotReached(format!(
-                "the test {:?} did not run the simulation that failed\n{}{}\
-                 hint: check that it compiles, and has the same name, inputs and version of zabsim",
-                request.record.test.name,
-                last_lines(&output.stderr),
-                last_lines(&output.stdout)
-            ))),
+            None => {
+                let printed = last_lines(&output.stderr) + &last_lines(&output.stdout);
+                let name = &request.record.test.name;
+                let message =
+                    format!("the test {name:?} did not run the simulation that failed\n{printed}");
+                let hint =
+                    "check that it compiles, and has the same name, inputs and version of zabsim";
+                Err(Refusal::NotReached(
+                    Error::from(message.trim_end()).hint(hint),
+                ))
+            }
         }
     }
 
@@ -202,8 +208,8 @@ impl Package {
         &self,
         request: &Request,
         variables: &[(&str, &str)],
-    ) -> Result<(Value, Output), String> {
-        let failed = |error| format!("cannot write a temporary file: {error}\nhint: check TMPDIR");
+    ) -> Result<(Value, Output), Error> {
+        let failed = |error| error!("cannot write a temporary file: {error}").hint("check TMPDIR");
         let mut builder = tempfile::Builder::new();
         #[cfg(unix)]
         builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));

@@ -8,6 +8,7 @@ use zabsim_model::intake::decision::{self, Decision};
 use zabsim_model::intake::locks::{BoundLock, CountingLock, bind_lock};
 use zabsim_model::intake::verdict::{self, Verdict};
 use zabsim_model::linear::Effort;
+use zabsim_types::{Error, error};
 
 /// The sequential specification that a history is checked against.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -35,15 +36,13 @@ impl Model {
     pub fn from_arguments(
         name: Option<&str>,
         permits: Option<u32>,
-    ) -> Result<Option<Model>, String> {
+    ) -> Result<Option<Model>, Error> {
         let model = Model::all(permits.unwrap_or(1)).find(|model| Some(model.name()) == name);
         match (model.and_then(Model::permits), permits) {
-            (Some(_), None) => Err("the number of permits is missing\n\
-                hint: pass it with --permits, as in --model semaphore --permits 2"
-                .to_owned()),
-            (None, Some(_)) => Err("--permits applies only to semaphores\n\
-                hint: add --model semaphore or --model ownerless-semaphore"
-                .to_owned()),
+            (Some(_), None) => Err(error!("the number of permits is missing")
+                .hint("pass it with --permits, as in --model semaphore --permits 2")),
+            (None, Some(_)) => Err(error!("--permits applies only to semaphores")
+                .hint("add --model semaphore or --model ownerless-semaphore")),
             _ => Ok(model),
         }
     }

@@ -18,8 +18,8 @@ use zabsim_model::intake::source::Source;
 use zabsim_model::intake::verdict::Verdict;
 use zabsim_model::intake::{InputError, Pairs, part_keys};
 use zabsim_model::linear::Effort;
-use zabsim_types::run;
 use zabsim_types::text::short;
+use zabsim_types::{Error, error, run};
 
 /// A parsed history.
 struct History {
@@ -51,13 +51,14 @@ pub(super) fn check(
     model: Option<Model>,
     initial: Option<&Value>,
     output: &mut Output<'_>,
-) -> Result<Checked, String> {
+) -> Result<Checked, Error> {
     let start = now();
     let name = inputs.first().map_or(String::new(), Input::name);
     if arguments.without_log {
-        return Err(format!(
-            "{name}: --without-log applies only to ZooKeeper histories\nhint: omit it for this file"
-        ));
+        return Err(
+            error!("{name}: --without-log applies only to ZooKeeper histories")
+                .hint("omit it for this file"),
+        );
     }
     let mut history = read(inputs, model, output)?;
     history.calls.initial = initial.cloned();
@@ -155,7 +156,7 @@ fn run_verdict(verdict: &Verdict) -> run::Verdict {
 }
 
 /// Parses the files, merges them by time if there are several, and selects the model.
-fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result<History, String> {
+fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result<History, Error> {
     let files: Vec<String> = inputs.iter().map(Input::name).collect();
     let paths = inputs.iter().map(|input| input.file().to_string_lossy());
     let file = paths.collect::<Vec<_>>().join(", ");
@@ -170,7 +171,7 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
         let file = &files[file_index];
         let input_error = |input_error: InputError, has_entries: bool| match has_entries {
             true => input_error.in_file(file),
-            false => format!("{}\n{}", input_error.in_file(file), example_hint()),
+            false => input_error.in_file(file).hint(example_hint()),
         };
         let file_start = first_line(&input);
         let mut source = Source::new(input.into_read()).map_err(at(file))?;
@@ -197,11 +198,8 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
                 continue;
             }
             let Some(time) = entry.time else {
-                return Err(format!(
-                    "{file}:{}: the entry has no `time`\n\
-                     hint: --together merges files by time, so every entry needs one",
-                    entry.line
-                ));
+                return Err(error!("{file}:{}: the entry has no `time`", entry.line)
+                    .hint("--together merges files by time, so every entry needs one"));
             };
             latest = latest.max(time);
             timed.push((latest, file_index, entry));
@@ -210,13 +208,12 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
         format = entries.format();
         marks_end &= entries.marks_end();
         if !has_entries {
-            return Err(format!(
+            return Err(error!(
                 "{file}: unrecognized history format; expected EDN, JSON, a Jepsen log, or CSV \
                  with a header such as `process,type,f,value`. The file begins with \
-                 `{file_start}`\n\
-                 {}",
-                example_hint()
-            ));
+                 `{file_start}`"
+            )
+            .hint(example_hint()));
         }
     }
     timed.sort_by_key(|(time, ..)| *time);
@@ -233,13 +230,13 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
     if calls.calls.is_empty()
         && let Some((line, process)) = &calls.first_stranger
     {
-        return Err(format!(
+        return Err(error!(
             "{name}: no client operations found ({}, {} other entries); the process on line \
-             {line} is {process}\n\
-             hint: identify clients by non-negative integers, because other processes are ignored",
+             {line} is {process}",
             format.name(),
             calls.notes
-        ));
+        )
+        .hint("identify clients by non-negative integers, because other processes are ignored"));
     }
     let (object, reason) = match model {
         // The history has only non-client entries, such as those of Jepsen's fault injector.
@@ -250,7 +247,7 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
         Some(model) => (model.object(), "selected with --model"),
         None => match Object::guess_with_reason(&calls) {
             Some(found) => found,
-            None => return Err(format!("{name}: {}", no_matching_model_error(&calls))),
+            None => return Err(error!("{name}: {}", no_matching_model_error(&calls))),
         },
     };
     part_keys(&mut calls, object).map_err(at(&name))?;
@@ -279,13 +276,11 @@ fn first_line(input: &Input) -> String {
 /// A hint with a sample history.
 fn example_hint() -> String {
     let lines = EXAMPLE.replace('\n', "\n  ");
-    format!(
-        "hint: a history looks like this (see `zabsim check --help` for other formats):\n  {lines}"
-    )
+    format!("a history looks like this (see `zabsim check --help` for other formats):\n  {lines}")
 }
 
 /// Parses the value of `--initial` as JSON or EDN.
-pub(super) fn parse_initial(text: &str) -> Result<Value, String> {
+pub(super) fn parse_initial(text: &str) -> Result<Value, Error> {
     // Try JSON first, because EDN would read `{"x":0}` as a map to the keyword `:0`.
     if let Ok(value) = serde_json::from_str(text) {
         return Ok(value);
@@ -298,10 +293,10 @@ pub(super) fn parse_initial(text: &str) -> Result<Value, String> {
     };
     match read() {
         Ok((Some(value), None)) => Ok(value),
-        Ok(_) => Err(format!(
+        Ok(_) => Err(error!(
             "invalid value `{text}` for --initial: expected exactly one EDN or JSON value"
         )),
-        Err::<_, zabsim_model::intake::InputError>(input_error) => Err(format!(
+        Err::<_, zabsim_model::intake::InputError>(input_error) => Err(error!(
             "invalid value `{text}` for --initial: {}",
             input_error.what
         )),
@@ -319,9 +314,13 @@ fn no_matching_model_error(calls: &Calls) -> String {
         .iter()
         .map(|(f, line)| format!("{f} (line {line})"))
         .collect();
-    format!(
-        "no model supports all of the operations {}\nhint: use the operations of one model:\n{}",
-        found.join(", "),
-        model::table("  --model ")
+    error!(
+        "no model supports all of the operations {}",
+        found.join(", ")
     )
+    .hint(format!(
+        "use the operations of one model:\n{}",
+        model::table("  --model ")
+    ))
+    .to_string()
 }

@@ -11,7 +11,7 @@ use zabsim_model::intake::source::Source;
 use zabsim_model::znode::{
     self, CheckedHistory, Conflict, HistorySummary, Operation, SearchResult, Settings,
 };
-use zabsim_types::HistoryKind;
+use zabsim_types::{Error, HistoryKind, error};
 
 /// The name that `--model` accepts.
 pub(super) const MODEL: &str = "znode";
@@ -35,13 +35,14 @@ pub(super) fn check(
     input: Input,
     arguments: &Arguments,
     output: &mut Output<'_>,
-) -> Result<Checked, String> {
+) -> Result<Checked, Error> {
     let start = now();
     let (file, name) = (input.file().to_owned(), input.name());
     if arguments.initial.is_some() {
-        return Err(format!(
-            "{name}: --initial does not apply to ZooKeeper histories\nhint: omit it for this file"
-        ));
+        return Err(
+            error!("{name}: --initial does not apply to ZooKeeper histories")
+                .hint("omit it for this file"),
+        );
     }
     let mut settings = Settings::default();
     settings.effort = arguments.effort.unwrap_or(settings.effort);

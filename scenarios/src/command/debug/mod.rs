@@ -10,7 +10,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use zabsim_format::format::time_span_us;
 use zabsim_runner::run::shell_word;
-use zabsim_types::Time;
+use zabsim_types::{Error, Time, error};
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -59,7 +59,7 @@ pub(super) struct Arguments {
 }
 
 /// Runs `zabsim debug`, and returns the exit code.
-pub(super) fn debug(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, String> {
+pub(super) fn debug(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let mut saved = SavedRun::read(&arguments.run, Execution::ALLOWED)?;
     saved.warn_of_real_writes(output);
     if saved.is_from_test() && saved.report.inputs.is_some() {
@@ -69,23 +69,24 @@ pub(super) fn debug(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             // Cargo runs a test in its package's directory, and the programs' paths may rely on that.
             saved.file = absolute(&saved.file)?.into();
             std::env::set_current_dir(directory)
-                .map_err(|it| format!("{}: {it}", directory.display()))?;
+                .map_err(|it| error!("{}: {it}", directory.display()))?;
         }
         saved.require_scenario()?;
     }
     if !saved.scenario.has_processes() {
         let run = shell_word(&arguments.run);
-        return Err(format!(
-            "{} has no processes to debug, because it ran no program and no real server\n\
-             hint: examine built-in servers with `zabsim explain {run}` or `zabsim report {run}`",
+        return Err(error!(
+            "{} has no processes to debug, because it ran no program and no real server",
             arguments.run.display()
-        ));
+        )
+        .hint(format!(
+            "examine built-in servers with `zabsim explain {run}` or `zabsim report {run}`"
+        )));
     }
     let end = Time::from_ms(saved.report.virtual_ms);
     if let Some(at) = arguments.at.map(Time).filter(|at| *at > end) {
-        return Err(format!(
-            "--at {at} is after the end of the run\nhint: choose a time up to {end}"
-        ));
+        return Err(error!("--at {at} is after the end of the run")
+            .hint(format!("choose a time up to {end}")));
     }
     #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
     return hosted::debug(&saved, arguments, output);
@@ -93,9 +94,8 @@ pub(super) fn debug(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     {
         let _ = output;
         Err(
-            "programs and real servers require x86-64 Linux with glibc\n\
-             hint: debug the run on the machine that saved it"
-                .to_string(),
+            error!("programs and real servers require x86-64 Linux with glibc")
+                .hint("debug the run on the machine that saved it"),
         )
     }
 }

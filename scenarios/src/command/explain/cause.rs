@@ -17,6 +17,7 @@ use zabsim_runner::run::{Finished, RunSettings, run_scenario, shell_word};
 use zabsim_runner::shrink::{Runner, Threads};
 use zabsim_simulator::spec::limits::address_space_mib;
 use zabsim_simulator::spec::prepare_new_runs;
+use zabsim_types::{Error, error};
 
 /// The name of the saved branch in the run's directory.
 const BRANCH_FILE: &str = "branch.toml";
@@ -57,7 +58,7 @@ pub(super) fn explain(
     path: &Path,
     options: &SearchOptions,
     output: &mut Output<'_>,
-) -> Result<u8, String> {
+) -> Result<u8, Error> {
     let branch_file = saved.file.with_file_name(BRANCH_FILE);
     outputs::require_replaceable(&branch_file, Kind::Branch)?;
     let mut run = reproduce(saved)?;
@@ -92,9 +93,9 @@ pub(super) fn explain(
         }
     });
     if let Some(reason) = workers.broken() {
-        return Err(reason.to_string());
+        return Err(reason.to_string().into());
     }
-    let mut analysis = analysis.map_err(|reason| format!("{}: {reason}", saved.file.display()))?;
+    let mut analysis = analysis.map_err(|reason| error!("{}: {reason}", saved.file.display()))?;
     if analysis.curve.is_partial {
         output.warning("the search was interrupted, so this result is incomplete");
     }
@@ -116,7 +117,7 @@ pub(super) fn explain(
 
 /// Executes the saved run again. Fails if the run came from a test, had external clients or does
 /// not reproduce.
-fn reproduce(saved: &SavedRun) -> Result<Box<Finished>, String> {
+fn reproduce(saved: &SavedRun) -> Result<Box<Finished>, Error> {
     let file = saved.file.display();
     let obstacle = if saved.is_from_test() {
         Some("was saved by a test and has no scenario")
@@ -126,17 +127,17 @@ fn reproduce(saved: &SavedRun) -> Result<Box<Finished>, String> {
         None
     };
     if let Some(obstacle) = obstacle {
-        return Err(format!(
-            "{file}: cannot branch from this run, because it {obstacle}\n\
-             hint: omit --cause to see the events that led up to the failure"
-        ));
+        return Err(
+            error!("{file}: cannot branch from this run, because it {obstacle}")
+                .hint("omit --cause to see the events that led up to the failure"),
+        );
     }
     match saved.rerun(RunSettings::default()) {
         Rerun::Reproduced { finished, .. } => Ok(finished),
-        Rerun::Diverged { reason, .. } => Err(format!(
-            "{file}: cannot reproduce the saved run: {reason}\n\
-             hint: use the build that saved it, or save the run again with this build"
-        )),
+        Rerun::Diverged { reason, .. } => {
+            Err(error!("{file}: cannot reproduce the saved run: {reason}")
+                .hint("use the build that saved it, or save the run again with this build"))
+        }
     }
 }
 
@@ -159,6 +160,6 @@ fn save_example(analysis: &Analysis, file: &Path, output: &mut Output<'_>) {
             let file = shell_word(file);
             output.print(&format!("Branch     zabsim run {file}    {what}\n"));
         }
-        Err(reason) => output.warning(&reason),
+        Err(reason) => output.warning(&reason.to_string()),
     }
 }

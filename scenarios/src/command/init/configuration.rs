@@ -12,6 +12,7 @@ use std::sync::LazyLock;
 use zabsim_driver::outputs;
 use zabsim_format::library::read_bounded;
 use zabsim_types::text::quoted;
+use zabsim_types::{Error, error};
 
 const EXTENSIONS: [&str; 11] = [
     "cfg",
@@ -122,22 +123,21 @@ impl Configuration {
 
     /// Fails if the template's path has a file with other contents. A template has no mark, because
     /// its format is the application's, so zabsim never replaces one.
-    pub(super) fn require_free_path(&self, name: &str) -> Result<(), String> {
+    pub(super) fn require_free_path(&self, name: &str) -> Result<(), Error> {
         let path = self.template_path(name);
         let is_same = || {
             Path::new(&path).is_file()
                 && fs::read(&path).is_ok_and(|bytes| bytes == self.template.as_bytes())
         };
         match outputs::exists(path.as_ref()) && !is_same() {
-            true => Err(format!(
-                "{path} already exists\nhint: move or delete it, or choose another name with --name"
-            )),
+            true => Err(error!("{path} already exists")
+                .hint("move or delete it, or choose another name with --name")),
             false => Ok(()),
         }
     }
 
     /// Writes the template, and returns the line of `[[program]]` that uses it.
-    pub(super) fn write_template(&self, name: &str) -> Result<String, String> {
+    pub(super) fn write_template(&self, name: &str) -> Result<String, Error> {
         let path = self.template_path(name);
         let write = |temporary: &Path| {
             if self.is_private {
@@ -150,7 +150,7 @@ impl Configuration {
         if !outputs::exists(path.as_ref()) {
             outputs::replace_atomically(path.as_ref(), |temporary| {
                 let hint = "hint: run this in a writable directory";
-                write(temporary).map_err(|error| format!("{error}\n{hint}"))
+                write(temporary).map_err(|error| error!("{error}\n{hint}"))
             })?;
         }
         let (key, path) = (

@@ -9,17 +9,19 @@ use zabsim_format::format::is_deployment;
 use zabsim_format::library;
 use zabsim_runner::run::shell_word;
 use zabsim_types::text::quoted;
+use zabsim_types::{Error, error};
 
 pub(super) fn init(
     source: &Path,
     arguments: &Arguments,
     output: &mut Output<'_>,
-) -> Result<u8, String> {
+) -> Result<u8, Error> {
     if !is_deployment(source) {
-        return Err(format!(
-            "{} is neither a Compose file nor a manifest\nhint: put a command after `--`, as in zabsim init -- ./app",
+        return Err(error!(
+            "{} is neither a Compose file nor a manifest",
             source.display()
-        ));
+        )
+        .hint("put a command after `--`, as in zabsim init -- ./app"));
     }
     let file = (arguments.out.clone()).unwrap_or_else(|| source.with_extension("toml"));
     arguments.require_new(&file)?;

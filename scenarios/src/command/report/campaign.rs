@@ -16,6 +16,7 @@ use zabsim_format::library::read_bounded;
 use zabsim_reports::{CampaignPage, campaign_page_with};
 use zabsim_support::require_contained;
 use zabsim_types::campaign::Summary;
+use zabsim_types::{Error, error};
 
 /// The maximum number of earlier campaigns in the trend.
 const EARLIER_MAX: usize = 30;
@@ -29,18 +30,19 @@ pub(super) fn write(
     format: Format,
     file: &Path,
     execution: Execution,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, Error> {
     match format {
         Format::Html => {
             let mut remarks = Vec::new();
             let text = render_page(journal, file, execution, &mut remarks)?;
             let written = fs::write(file, text);
-            written.map(|()| remarks).map_err(|error| error.to_string())
+            written.map(|()| remarks).map_err(|error| error!("{error}"))
         }
         Format::Sqlite => sqlite_export::export_campaign(journal, file, execution),
-        Format::Chrome | Format::Shiviz | Format::Svg => Err("this format requires a single run\n\
-             hint: pass one of the saved runs in the campaign's failures/ directory"
-            .to_string()),
+        Format::Chrome | Format::Shiviz | Format::Svg => {
+            Err(error!("this format requires a single run")
+                .hint("pass one of the saved runs in the campaign's failures/ directory"))
+        }
     }
 }
 
@@ -51,7 +53,7 @@ fn render_page(
     file: &Path,
     execution: Execution,
     remarks: &mut Vec<String>,
-) -> Result<String, String> {
+) -> Result<String, Error> {
     let campaign_dir = parent_dir(journal);
     let (summary, warnings, insights) = match campaign_dir.join(SUMMARY) {
         file if file.exists() => (
@@ -68,7 +70,7 @@ fn render_page(
     };
     let canonical_dir = campaign_dir
         .canonicalize()
-        .map_err(|error| format!("{}: {error}", campaign_dir.display()))?;
+        .map_err(|error| error!("{}: {error}", campaign_dir.display()))?;
     let name = |dir: &Path| {
         dir.file_name()
             .unwrap_or_default()
@@ -122,7 +124,7 @@ fn write_run_reports(
         };
         let file = dir.join(Format::Html.file());
         let written = outputs::require_replaceable(&file, Kind::Html)
-            .map_err(String::from)
+            .map_err(Error::from)
             .and_then(|()| {
                 let saved = SavedRun::read(&dir, execution)?;
                 let focus = excerpt::focus(&saved.report);

@@ -10,8 +10,8 @@ use zabsim_runner::location;
 use zabsim_runner::run::Finished;
 use zabsim_runner::run::checklist::Checklist;
 use zabsim_simulator::spec::limits::StepWindow;
-use zabsim_types::Time;
 use zabsim_types::redaction::Redactor;
+use zabsim_types::{Error, Time, error};
 
 /// Renders the HTML report. `finished` and `window` come from [`SavedRun::recorded`]. `window` is
 /// the period that was recorded in detail, or `None` for the whole run.
@@ -19,7 +19,7 @@ pub(super) fn page(
     saved: &SavedRun,
     mut finished: Finished,
     window: Option<StepWindow>,
-) -> Result<String, String> {
+) -> Result<String, Error> {
     // A campaign stores the minimal scenario in the directory of the failing run.
     let minimal = saved.file.with_file_name(MINIMAL);
     let minimal = match minimal.exists() {
@@ -46,7 +46,7 @@ pub(super) fn page(
     let notice = window.map(|window| format!("{}.", window_note(window, page.report)));
     let window = window.map_or(Time::ZERO..=Time(u64::MAX), |it| it.from..=it.until);
     let html = run_page_with_warnings(&page, &window, notice.as_deref(), &untested.messages());
-    html.map_err(|error| error.to_string())
+    html.map_err(|error| error!("{error}"))
 }
 
 /// Masks the credentials that are written in a scenario, for display. Reads no variable or file.

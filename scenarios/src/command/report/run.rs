@@ -7,7 +7,7 @@ use crate::command::saved_run::{Reopened, SavedRun, excerpt, recording_of};
 use std::fs;
 use std::path::Path;
 use zabsim_reports::{chrome_trace, render_failover, shiviz};
-use zabsim_types::Time;
+use zabsim_types::{Error, Time, error};
 
 /// Writes the report to `file`. Returns a remark if the run could not be reproduced or the report
 /// covers only part of it.
@@ -15,7 +15,7 @@ pub(super) fn write(
     saved: &SavedRun,
     arguments: &Arguments,
     file: &Path,
-) -> Result<Option<String>, String> {
+) -> Result<Option<String>, Error> {
     let format = arguments.format;
     let (events_max, focus) = match format {
         Format::Sqlite => (excerpt::TABLE_EVENTS, None),
@@ -45,15 +45,14 @@ pub(super) fn write(
             trim(&mut finished, window);
             chrome_trace(recording_of(&finished)?)?
         }
-        Format::Shiviz => match &remark {
-            Some(reason) if recording_of(&finished)?.steps.is_empty() => {
-                return Err(format!(
-                    "cannot export to ShiViz, which needs the messages between servers: {reason}\n\
-                     hint: use --format html, or the build that saved the run"
-                ));
+        Format::Shiviz => {
+            match &remark {
+                Some(reason) if recording_of(&finished)?.steps.is_empty() => {
+                    return Err(error!("cannot export to ShiViz, which needs the messages between servers: {reason}").hint("use --format html, or the build that saved the run"));
+                }
+                _ => shiviz(recording_of(&finished)?),
             }
-            _ => shiviz(recording_of(&finished)?),
-        },
+        }
         Format::Svg => render_failover(recording_of(&finished)?, arguments.phase)?,
     };
     fs::write(file, text).map_err(|error| error.to_string())?;

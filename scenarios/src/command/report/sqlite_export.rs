@@ -14,13 +14,14 @@ use zabsim_runner::run::Finished;
 use zabsim_runner::version::{COMMIT, build};
 use zabsim_simulator::seed_text;
 use zabsim_simulator::spec::limits::StepWindow;
+use zabsim_types::{Error, error};
 
 /// Exports one run with its recorded events. `window` is `None` if the whole run was recorded.
 pub(super) fn export_run(
     finished: &Finished,
     window: Option<StepWindow>,
     file: &Path,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     sqlite(file, |tables| {
         let run = tables.add_run(&row_of_run(finished))?;
         add_events(tables, run, finished, window)
@@ -33,7 +34,7 @@ pub(super) fn export_campaign(
     journal: &Path,
     file: &Path,
     execution: Execution,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, Error> {
     let campaign_dir = journal.parent().unwrap_or(Path::new(""));
     let mut remarks = Vec::new();
     sqlite(file, |tables| {
@@ -46,7 +47,7 @@ pub(super) fn export_campaign(
             match (line, &header_index) {
                 (Entry::Header(header), _) => header_index = Some(HeaderIndex::of(&header)),
                 (Entry::Run(_), None) => {
-                    return Err("a run precedes the journal's header".to_string());
+                    return Err("a run precedes the journal's header".into());
                 }
                 (Entry::Run(line), Some(header_index)) => {
                     let row = row_of_line(&line, header_index, campaign_dir)?;
@@ -62,7 +63,7 @@ pub(super) fn export_campaign(
         remarks.extend(extent.damaged);
         if runs == 0 {
             let reason = format!("{} contains no runs to report", journal.display());
-            return Err(without_runs(&reason, &remarks));
+            return Err(without_runs(&reason, &remarks).into());
         }
         if !campaign_dir.join(SUMMARY).exists() {
             return Ok(());
@@ -109,7 +110,7 @@ fn add_events(
     run: RunId,
     finished: &Finished,
     window: Option<StepWindow>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     if let Some(window) = window {
         tables.add_window(run, window.from, window.until)?;
     }
@@ -158,7 +159,7 @@ fn row_of_line(
     line: &RunRecord,
     header_index: &HeaderIndex,
     campaign_dir: &Path,
-) -> Result<RunRow, String> {
+) -> Result<RunRow, Error> {
     let scenario = header_index.scenarios.get(line.scenario);
     let scenario = scenario.ok_or("the run's scenario is not in the journal's header")?;
     Ok(RunRow {
@@ -186,11 +187,11 @@ fn probe_rows(
     marks: &[(u16, u64)],
     names: &[impl AsRef<str>],
     assertions: &BTreeMap<String, u64>,
-) -> Result<Vec<(String, u64)>, String> {
+) -> Result<Vec<(String, u64)>, Error> {
     let mut rows = Vec::new();
     for (index, count) in marks {
         let name = names.get(usize::from(*index));
-        let name = name.ok_or_else(|| format!("mark {index} is not in the journal's header"))?;
+        let name = name.ok_or_else(|| error!("mark {index} is not in the journal's header"))?;
         rows.push((name.as_ref().to_string(), *count));
     }
     rows.extend(assertions.clone());

@@ -12,6 +12,7 @@ use zabsim_runner::run::checklist::Checklist;
 use zabsim_simulator::account::{Account, Warning};
 use zabsim_simulator::short_seed;
 use zabsim_support::clock;
+use zabsim_types::Error;
 use zabsim_types::run::Verdict;
 
 /// Prints the unexpected results of a range of seeds, a command for each distinct failure, and a
@@ -21,7 +22,7 @@ pub(super) fn run(
     selection: &Selection,
     is_json: bool,
     output: &mut Output<'_>,
-) -> Result<u8, String> {
+) -> Result<u8, Error> {
     let (started, mut counts, mut printed) = (clock::now(), Counts::default(), Ok(()));
     let summary = run_set(test, selection, test.options(), &mut |event| {
         match event {

@@ -6,6 +6,7 @@ use zabsim_runner::run::Finished;
 use zabsim_simulator::account::Conclusion;
 use zabsim_simulator::short_seed;
 use zabsim_types::run::Verdict;
+use zabsim_types::{Error, error};
 
 /// Returns 0 if the run met the scenario's expectations, even an expected failure. Otherwise
 /// returns the verdict's exit code, and at least 1.
@@ -17,9 +18,9 @@ pub(in crate::command) fn exit_code(finished: &Finished) -> u8 {
 }
 
 /// Serializes the run's report for `--json`.
-pub(in crate::command) fn json(finished: &Finished) -> Result<String, String> {
+pub(in crate::command) fn json(finished: &Finished) -> Result<String, Error> {
     serde_json::to_string(&finished.report)
-        .map_err(|error| format!("cannot serialize the report: {error}"))
+        .map_err(|error| error!("cannot serialize the report: {error}"))
 }
 
 /// Formats a warning as part of a text report.
@@ -61,7 +62,7 @@ pub(super) fn report_conclusion(
         }
     }
     for error in &conclusion.errors {
-        output.error(error);
+        output.error(&**error);
     }
     u8::from(!conclusion.errors.is_empty())
 }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use zabsim_format::format::Scenario;
 use zabsim_simulator::ProgramSpec;
 use zabsim_simulator::spec::{ProgramKind, aliases};
+use zabsim_types::Error;
 use zabsim_types::machine::FileSystem;
 use zabsim_types::text::quoted;
 
@@ -114,7 +115,7 @@ impl Candidate {
     pub(super) fn find(
         scenario: &Scenario,
         trial: Option<&Trial>,
-    ) -> Result<Vec<Candidate>, String> {
+    ) -> Result<Vec<Candidate>, Error> {
         let mut remaining = scenario.resolve()?.0.programs;
         // A workload expects each of its servers both at the start and at the end.
         remaining.retain(|program| !program.host.layers.common.is_scaled());

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use zabsim_format::format::{Expect, Scenario};
 use zabsim_simulator::ProgramSpec;
 use zabsim_simulator::spec::{Action, ProgramKind, Readiness};
+use zabsim_types::Error;
 
 /// Whether the program's output or history is checked.
 pub(super) fn has_property(program: &ProgramSpec) -> bool {
@@ -41,7 +42,7 @@ pub(super) fn may_delay_faults(scenario: &Scenario) -> bool {
 }
 
 /// Returns the scenario with the further tables in `text`.
-pub(super) fn append(scenario: &Scenario, text: &str) -> Result<Scenario, String> {
+pub(super) fn append(scenario: &Scenario, text: &str) -> Result<Scenario, Error> {
     let whole = scenario.to_toml() + text;
     Scenario::parse(&scenario.plan.name, &whole).map_err(|error| error.message)
 }

@@ -23,6 +23,7 @@ use std::ffi::OsStr;
 use trial::Trial;
 use zabsim_format::format::{RunningServers, Scenario};
 use zabsim_format::library;
+use zabsim_types::{Error, error};
 
 /// A completed scenario.
 pub(super) struct Survey {
@@ -34,16 +35,16 @@ pub(super) struct Survey {
 }
 
 /// Loads a library scenario or a file, and completes it if it is a deployment.
-pub(super) fn load(name: &OsStr, output: &mut Output<'_>) -> Result<Scenario, String> {
+pub(super) fn load(name: &OsStr, output: &mut Output<'_>) -> Result<Scenario, Error> {
     Ok(survey(name, &mut |note| output.note(note))?.scenario)
 }
 
 /// Loads a library scenario or a file, and completes it if it is a deployment. Passes progress to
 /// `note`, and adds warnings to the scenario.
-pub(super) fn survey(name: &OsStr, note: &mut dyn FnMut(&str)) -> Result<Survey, String> {
+pub(super) fn survey(name: &OsStr, note: &mut dyn FnMut(&str)) -> Result<Survey, Error> {
     let (file, source) = library::text(name).map_err(|error| error.to_string())?;
     let parse = |servers: &RunningServers| {
-        Scenario::parse_observed(&file, &source, servers).map_err(|error| error.to_string())
+        Scenario::parse_observed(&file, &source, servers).map_err(|error| error!("{error}"))
     };
     let mut scenario = parse(&RunningServers::new())?;
     let (mut text, mut idle_workloads) = (String::new(), String::new());
@@ -87,10 +88,10 @@ pub(super) fn survey(name: &OsStr, note: &mut dyn FnMut(&str)) -> Result<Survey,
 /// `parse` translates the scenario again.
 fn observe(
     scenario: &mut Scenario,
-    parse: impl Fn(&RunningServers) -> Result<Scenario, String>,
+    parse: impl Fn(&RunningServers) -> Result<Scenario, Error>,
     needs_workloads: bool,
     candidates: &mut Vec<Candidate>,
-) -> Result<Trial, String> {
+) -> Result<Trial, Error> {
     let find = |scenario: &Scenario, trial: Option<&Trial>| match needs_workloads {
         true => Candidate::find(scenario, trial),
         false => Ok(Vec::new()),
@@ -136,7 +137,7 @@ fn replace(candidates: &mut Vec<Candidate>, observed: Vec<Candidate>) -> bool {
 
 /// Returns the workloads of the recognized services without a trial, for a deployment that cannot
 /// run here.
-pub(super) fn untried_workloads(scenario: &Scenario) -> Result<String, String> {
+pub(super) fn untried_workloads(scenario: &Scenario) -> Result<String, Error> {
     let candidates = Candidate::find(scenario, None)?.into_iter();
     let recognized = candidates.filter(|candidate| !candidate.is_http());
     let text = String::from_iter(recognized.map(|candidate| candidate.text(scenario)));

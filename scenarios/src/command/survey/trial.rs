@@ -7,6 +7,7 @@ use zabsim_simulator::recovery::Basis;
 use zabsim_simulator::spec::ProcessSettings;
 use zabsim_simulator::spec::limits::listener::Listener;
 use zabsim_simulator::{HostEvent, ProgramEnd, ProgramEvent, ProgramSpec};
+use zabsim_types::Error;
 
 /// The seed of the trial. It is fixed, so that every command completes a scenario in the same way.
 const SEED: u64 = 1;
@@ -34,7 +35,7 @@ pub(super) struct Trial {
 
 impl Trial {
     /// Runs a scenario that has no faults.
-    pub(super) fn execute(scenario: &Scenario) -> Result<Trial, String> {
+    pub(super) fn execute(scenario: &Scenario) -> Result<Trial, Error> {
         let mut settings = RunSettings {
             basis: Basis::Nothing,
             ..RunSettings::default()

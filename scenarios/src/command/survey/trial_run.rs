@@ -6,6 +6,7 @@ use super::trial::Trial;
 use zabsim_format::format::Scenario;
 use zabsim_simulator::ProgramSpec;
 use zabsim_simulator::spec::ProgramKind;
+use zabsim_types::Error;
 use zabsim_types::run::Verdict;
 
 /// The shortest duration of a trial with workloads, in microseconds. The recovery period follows
@@ -16,7 +17,7 @@ const WORKLOAD_START_US: u64 = 60_000_000;
 const SERVER_START_US: u64 = 30_000_000;
 
 /// Runs the trial. Marks the candidates whose commands cannot start.
-pub(super) fn run(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<Trial, String> {
+pub(super) fn run(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<Trial, Error> {
     loop {
         let trial = Trial::execute(&without_faults(scenario, candidates)?)?;
         // A command that cannot start ends the run if the faults wait for a health check.
@@ -35,7 +36,7 @@ pub(super) fn run(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<T
 
 /// Returns the scenario of the trial. A candidate's writer delays nothing, and its reader is
 /// replaced by the script that finds its clusters and documented losses.
-fn without_faults(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<Scenario, String> {
+fn without_faults(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<Scenario, Error> {
     let mut trial = scenario.clone();
     if !std::mem::take(&mut trial.plan.faults).is_empty() {
         // These can refer to the faults.
@@ -60,7 +61,7 @@ fn without_faults(scenario: &Scenario, candidates: &mut [Candidate]) -> Result<S
         });
         match extended {
             Ok(extended) => trial = extended,
-            Err(error) => candidate.problem = error.lines().next().map(String::from),
+            Err(error) => candidate.problem = error.to_string().lines().next().map(String::from),
         }
     }
     // The deployment's own check commands would only cost time.

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use zabsim_format::format::Scenario;
 use zabsim_simulator::spec::{ProcessSettings, fixed_hosts};
 use zabsim_simulator::{ProgramSpec, find_servers, image_configuration};
+use zabsim_types::{Error, error};
 
 /// Fails if a program cannot start here. The error also names the other missing images, and has the
 /// warnings of the translation.
-pub(super) fn check_runnable(scenario: &Scenario) -> Result<(), String> {
+pub(super) fn check_runnable(scenario: &Scenario) -> Result<(), Error> {
     let checked = scenario.check_resolved(|resolved| {
         let all = hosts(resolved);
         let missing = BTreeSet::from_iter(all.iter().flat_map(|(_, settings)| images(settings)));
@@ -18,13 +19,13 @@ pub(super) fn check_runnable(scenario: &Scenario) -> Result<(), String> {
                 .filter(|image| image_configuration(image).is_none()),
         );
         let servers = resolved.plan.ensemble.real_servers.as_ref();
-        let checked = ProgramSpec::check_all(&resolved.programs).map_err(|error| error.to_string());
+        let checked = ProgramSpec::check_all(&resolved.programs).map_err(|error| error!("{error}"));
         let Err(mut error) = checked.and_then(|()| servers.map_or(Ok(()), find_servers)) else {
             return Ok(());
         };
         if missing.len() > 1 {
-            error += &format!(
-                "\nnote: these images are unavailable: {}",
+            error = error!(
+                "{error}\nnote: these images are unavailable: {}",
                 missing.join(", ")
             );
         }
@@ -35,7 +36,7 @@ pub(super) fn check_runnable(scenario: &Scenario) -> Result<(), String> {
         .0
         .iter()
         .map(|warning| format!("\nwarning: {warning}"));
-    checked.map_err(|error| error + &String::from_iter(warnings))
+    checked.map_err(|error| error!("{error}{}", String::from_iter(warnings)))
 }
 
 fn images(settings: &ProcessSettings) -> impl Iterator<Item = &str> {

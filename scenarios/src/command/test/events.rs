@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 use std::path::PathBuf;
-use zabsim_driver::{Error, Failure};
+use zabsim_driver::{Failure, SetError};
 use zabsim_reports::{Detail, render};
 use zabsim_runner::run::shell_word;
 use zabsim_types::run::{RunReport, Topic};
@@ -27,9 +27,9 @@ impl Text {
     }
 }
 
-impl<T: AsRef<str>> From<T> for Text {
+impl<T: std::fmt::Display> From<T> for Text {
     fn from(text: T) -> Text {
-        Text(shown(&expand_tabs(text.as_ref())))
+        Text(shown(&expand_tabs(&text.to_string())))
     }
 }
 
@@ -110,11 +110,11 @@ pub(super) enum Problem {
     Internal(Text),
 }
 
-impl From<Error> for Problem {
-    fn from(error: Error) -> Problem {
+impl From<SetError> for Problem {
+    fn from(error: SetError) -> Problem {
         let text = error.to_string().into();
         match error {
-            Error::Machine(_) => Problem::Machine(text),
+            SetError::Machine(_) => Problem::Machine(text),
             _ => Problem::Usage(text),
         }
     }

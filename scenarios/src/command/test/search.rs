@@ -14,6 +14,7 @@ use zabsim_campaign::{CampaignOptions, Seeds, Stop, run_for_test};
 use zabsim_driver::{Reason, RunResult, outputs};
 use zabsim_simulator::NOT_EXERCISED;
 use zabsim_simulator::spec::limits::address_space_mib;
+use zabsim_types::Error;
 use zabsim_types::campaign::Failure;
 
 /// Searches from the seed `first` for `duration`, or until a run fails. Replaces the campaign
@@ -25,7 +26,7 @@ pub(super) fn run(
     stop: &Stop,
     result: &mut TestResult,
     send: &mut dyn FnMut(Message),
-) -> Result<(), String> {
+) -> Result<(), Error> {
     // The scenario's remarks have already been sent.
     let setup = WorkerSetup {
         bugs: &[],
@@ -82,7 +83,7 @@ pub(super) fn run(
     for remark in &ended.remarks {
         result.summary.push(&report_line(remark));
     }
-    ended.broken.map_or(Ok(()), Err)
+    ended.broken.map_or(Ok(()), |reason| Err(reason.into()))
 }
 
 /// Describes a failure of the campaign in `out`. A run that hung or diverged has only a message.

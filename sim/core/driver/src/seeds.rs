@@ -1,11 +1,12 @@
 //! Chooses a test's seeds: those that it declares, unless environment variables override them.
 
+use crate::SetError;
 use crate::deadline::Deadline;
-use crate::error::Error;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 use zabsim_engine::spec::seed::{parse_seed, parse_seeds};
 use zabsim_types::text::parse_duration;
+use zabsim_types::{Error, error};
 
 /// The variable that selects a single seed.
 pub const SEED_VARIABLE: &str = "ZABSIM_SEED";
@@ -20,7 +21,7 @@ pub struct Seeds(Vec<RangeInclusive<u64>>);
 
 impl Seeds {
     /// Parses seeds and ranges that are separated by commas, as in `1..20,42`.
-    pub fn parse(text: &str) -> Result<Seeds, String> {
+    pub fn parse(text: &str) -> Result<Seeds, Error> {
         let ranges = text
             .split_terminator(',')
             .map(|it| match it.contains("..") {
@@ -49,7 +50,7 @@ impl FromIterator<u64> for Seeds {
 }
 
 /// Parses an inclusive range of seeds. A range without an end, as in `7..`, ends at `u64::MAX`.
-pub fn parse_open_range(text: &str) -> Result<RangeInclusive<u64>, String> {
+pub fn parse_open_range(text: &str) -> Result<RangeInclusive<u64>, Error> {
     match text.strip_suffix("..") {
         Some(first) => Ok(parse_seed(first)?..=u64::MAX),
         None => parse_seeds(text),
@@ -93,11 +94,11 @@ pub struct Variables {
 
 impl Variables {
     /// Reads the environment of this process.
-    pub fn read() -> Result<Variables, Error> {
+    pub fn read() -> Result<Variables, SetError> {
         Variables::parse(&|name| Some(std::env::var_os(name)?.to_string_lossy().into()))
     }
 
-    fn parse(lookup: &dyn Fn(&str) -> Option<String>) -> Result<Variables, Error> {
+    fn parse(lookup: &dyn Fn(&str) -> Option<String>) -> Result<Variables, SetError> {
         let mut variables = Variables {
             seed: value(lookup, SEED_VARIABLE, parse_seed)?,
             verify: value(lookup, VERIFY_VARIABLE, parse_seed)?,
@@ -157,32 +158,31 @@ impl Variables {
 fn value<T>(
     lookup: &dyn Fn(&str) -> Option<String>,
     name: &'static str,
-    parse: fn(&str) -> Result<T, String>,
-) -> Result<Option<T>, Error> {
+    parse: fn(&str) -> Result<T, Error>,
+) -> Result<Option<T>, SetError> {
     match lookup(name).unwrap_or_default().trim() {
         "" => Ok(None),
-        text => (parse(text).map(Some)).map_err(|problem| Error::InvalidVariable { name, problem }),
+        text => {
+            (parse(text).map(Some)).map_err(|problem| SetError::InvalidVariable { name, problem })
+        }
     }
 }
 
-fn closed_range(text: &str) -> Result<RangeInclusive<u64>, String> {
+fn closed_range(text: &str) -> Result<RangeInclusive<u64>, Error> {
     match text.ends_with("..") {
-        true => Err(format!(
-            "the seed range {text} has no end\nhint: add the last seed, or set {TIME_VARIABLE}"
-        )),
+        true => Err(error!("the seed range {text} has no end")
+            .hint(format!("add the last seed, or set {TIME_VARIABLE}"))),
         false => parse_seeds(text),
     }
 }
 
-fn positive_time_limit(text: &str) -> Result<Duration, String> {
+fn positive_time_limit(text: &str) -> Result<Duration, Error> {
     parse_duration(text)
         .filter(|us| *us > 0)
         .map(Duration::from_micros)
         .ok_or_else(|| {
-            format!(
-                "invalid duration \"{text}\"\n\
-             hint: use a positive number and a unit (ms, s, m or h), as in 90s"
-            )
+            error!("invalid duration \"{text}\"")
+                .hint("use a positive number and a unit (ms, s, m or h), as in 90s")
         })
 }
 
@@ -190,7 +190,7 @@ fn positive_time_limit(text: &str) -> Result<Duration, String> {
 mod tests {
     use super::*;
 
-    fn parsed(values: [&str; 3]) -> Result<Variables, Error> {
+    fn parsed(values: [&str; 3]) -> Result<Variables, SetError> {
         let names = [SEED_VARIABLE, SEEDS_VARIABLE, TIME_VARIABLE];
         Variables::parse(&|name| Some(values[names.iter().position(|it| *it == name)?].into()))
     }

@@ -1,6 +1,6 @@
 //! Executes the seeds of a test, and confirms each distinct failure.
 
-use crate::error::Error;
+use crate::SetError;
 use crate::pool::{Job, Worker, in_order};
 use crate::result::{Outcome, Reason, RunResult};
 use crate::seeds::Selection;
@@ -53,11 +53,11 @@ pub fn run_set<R: Send>(
     selection: &Selection,
     options: Options,
     report: &mut dyn FnMut(Event<'_, R>) -> ControlFlow<()>,
-) -> Result<Summary, Error> {
+) -> Result<Summary, SetError> {
     // The number of seeds, as far as it matters.
     let count = selection.seeds.iter().take(options.threads.max(2)).count();
     let purpose = match count {
-        0 => return Err(Error::NoSeeds),
+        0 => return Err(SetError::NoSeeds),
         1 if options.saves_failures => Purpose::Report,
         _ => Purpose::Search,
     };
@@ -77,7 +77,7 @@ pub fn run_set<R: Send>(
         &mut |mut executed| {
             let (result, run) = &mut executed;
             if let Outcome::Disturbed(text) = &result.outcome {
-                problem = Some(Error::Machine(text.clone()));
+                problem = Some(SetError::Machine(text.clone()));
                 return Break(());
             }
             let is_new_failure = tally.add(result);

@@ -26,7 +26,6 @@ pub use zabsim_engine::environment::program::{Program, ProgramContext, Stopping}
 pub use zabsim_engine::environment::release::Release;
 pub use zabsim_engine::environment::scripted_ops::ScriptedOpWatch;
 pub use zabsim_engine::environment::server_status::ServerStatus;
-pub use zabsim_engine::environment::setup_error::SetupError;
 pub use zabsim_engine::environment::starting_tree::StartingTree;
 pub use zabsim_engine::environment::{panics, real_time as wall};
 pub use zabsim_engine::faults::aimed::{AIMED_KINDS, check_site};
@@ -85,7 +84,7 @@ pub use zabsim_server::{ConnId, Monitor, NodeState, Rules};
 /// # Errors
 /// Always fails, because real servers require x86-64 Linux with glibc.
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
-pub fn find_servers(_: &crate::spec::RealServerSettings) -> Result<(), String> {
+pub fn find_servers(_: &crate::spec::RealServerSettings) -> Result<(), Error> {
     Err("`[server]` requires Linux on x86-64 with glibc".to_string())
 }
 

@@ -9,6 +9,7 @@ use zabsim_simulator::{
     ProgramOutline, ProgramSpec, RunOutcome, divergence, pin_commands, resolve_commands,
     validate_fault_hosts,
 };
+use zabsim_types::{Error, error};
 
 /// The programs of a test, of which there is at least one.
 pub(super) struct Attachment(pub(super) Vec<ProgramSpec>);
@@ -41,8 +42,8 @@ impl TestPrograms for Attachment {
         ProgramSpec::outlines(&self.0)
     }
 
-    fn validate_fault(&self, fault: &Fault) -> Result<(), String> {
-        validate_fault_hosts(fault, &self.0).map_err(|error| error.to_string())
+    fn validate_fault(&self, fault: &Fault) -> Result<(), Error> {
+        validate_fault_hosts(fault, &self.0).map_err(|error| error!("{error}"))
     }
 
     fn assess(&self, run: ProgramsRun<'_>, result: &mut RunResult) {
@@ -74,7 +75,7 @@ impl TestPrograms for Attachment {
         .is_empty()
     }
 
-    fn describe(&self) -> Result<Value, String> {
+    fn describe(&self) -> Result<Value, Error> {
         let mut programs = self.0.clone();
         let commands = resolve_commands(&programs, None).map_err(|error| error.to_string())?;
         pin_commands(&commands, &mut programs, None);

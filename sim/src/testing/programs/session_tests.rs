@@ -126,7 +126,10 @@ fn a_branch_of_aimed_faults_is_validated_and_safe_in_quotes() {
         ("[[[2,1],[1,1]],[]]", "out of order"),
         (r#"[[[1,1]],[[1,"app","connect","kil"]]]"#, "unknown kind"),
     ] {
-        assert!(follow(text).expect_err(text).contains(problem), "{text}");
+        assert!(
+            follow(text).expect_err(text).to_string().contains(problem),
+            "{text}"
+        );
     }
 }
 

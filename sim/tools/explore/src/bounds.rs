@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use zabsim_types::{Error, error};
 
 /// The limits of one execution. The search covers every execution within them.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -58,18 +59,15 @@ impl Bounds {
     }
 
     /// Fails if a numeric bound exceeds [`Bounds::MAX`], or if no election is allowed.
-    pub(crate) fn validate(&self) -> Result<(), String> {
+    pub(crate) fn validate(&self) -> Result<(), Error> {
         let too_large = |(number, ..): &(u8, _, _)| *number > Bounds::MAX;
         if let Some((number, _, plural)) = self.numbers().into_iter().find(too_large) {
-            return Err(format!(
-                "invalid bound of {number} {plural}\nhint: use at most {}",
-                Bounds::MAX
-            ));
+            return Err(error!("invalid bound of {number} {plural}")
+                .hint(format!("use at most {}", Bounds::MAX)));
         }
         if self.elections == 0 {
-            return Err("invalid bound of 0 elections per server\n\
-                        hint: use at least 1, because the servers start without a leader"
-                .to_owned());
+            return Err(error!("invalid bound of 0 elections per server")
+                .hint("use at least 1, because the servers start without a leader"));
         }
         Ok(())
     }

@@ -13,6 +13,7 @@ use std::fmt;
 use zab::InjectedBugs;
 use zabsim_bugs::Bug;
 use zabsim_types::run::Verdict;
+use zabsim_types::{Error, error};
 
 /// The version of the file format.
 const SCHEMA: u64 = 1;
@@ -94,7 +95,7 @@ impl Counterexample {
     }
 
     /// Parses and validates the content of a counterexample file. The error ends with a hint.
-    pub fn from_json(text: &str) -> Result<Counterexample, String> {
+    pub fn from_json(text: &str) -> Result<Counterexample, Error> {
         #[derive(Deserialize)]
         struct Version {
             schema: u64,
@@ -104,15 +105,18 @@ impl Counterexample {
         };
         let Version { schema } = serde_json::from_str(text).map_err(|error| invalid(&error))?;
         if schema != SCHEMA {
-            return Err(format!(
-                "the file has schema {schema}, but this version reads only schema {SCHEMA}\n\
-                 hint: use the version of zabsim that wrote the file"
-            ));
+            return Err(error!(
+                "the file has schema {schema}, but this version reads only schema {SCHEMA}"
+            )
+            .hint("use the version of zabsim that wrote the file"));
         }
         let file: File = serde_json::from_str(text).map_err(|error| invalid(&error))?;
         file.bounds.validate()?;
         if let Some(at) = file.steps.iter().position(|it| !STEPS.contains(&it.step)) {
-            return Err(invalid(&format!("step {} names invalid servers", at + 1)));
+            return Err(Error::from(invalid(&format!(
+                "step {} names invalid servers",
+                at + 1
+            ))));
         }
         let mut bugs = InjectedBugs::NONE;
         for id in &file.bugs {

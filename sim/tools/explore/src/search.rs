@@ -13,6 +13,7 @@ use std::ops::ControlFlow;
 use zab::InjectedBugs;
 use zabsim_bugs::Component;
 use zabsim_collections::LookupSet;
+use zabsim_types::{Error, error};
 
 /// The maximum number of event outcomes that the model caches. Each takes a few kilobytes.
 const CACHE_CAPACITY: usize = 1 << 16;
@@ -53,16 +54,16 @@ impl Options {
 /// Explores every execution within the bounds. Calls `progress` with the number of states after
 /// each million. Fails if the bounds are invalid, or if an injected bug belongs to a component
 /// other than ZAB.
-pub fn explore(options: &Options, progress: &mut dyn FnMut(u64)) -> Result<Report, String> {
+pub fn explore(options: &Options, progress: &mut dyn FnMut(u64)) -> Result<Report, Error> {
     options.bounds.validate()?;
     for bug in options.bugs.members() {
         use Component::{Application, Client, Recipe, Service};
         if let component @ (Service | Client | Recipe | Application) = bug.entry().room {
-            return Err(format!(
-                "{bug} is a bug in the {}, but only ZAB is explored\n\
-                 hint: inject it with `zabsim run` or `zabsim campaign`",
+            return Err(error!(
+                "{bug} is a bug in the {}, but only ZAB is explored",
                 component.name()
-            ));
+            )
+            .hint("inject it with `zabsim run` or `zabsim campaign`"));
         }
     }
     Ok(search(options, CACHE_CAPACITY, progress).0)

@@ -134,7 +134,7 @@ fn invalid_options_are_rejected_with_a_hint() {
     ] {
         let error = explore(&options, &mut |_| {}).expect_err(problem);
         assert!(
-            error.contains(problem) && error.contains("\nhint: "),
+            error.to_string().contains(problem) && error.to_string().contains("\nhint: "),
             "{error}"
         );
     }
@@ -310,7 +310,7 @@ fn invalid_files_are_rejected_with_a_hint() {
     ] {
         let error = Counterexample::from_json(&text).expect_err(problem);
         assert!(
-            error.contains(problem) && error.contains("\nhint: "),
+            error.to_string().contains(problem) && error.to_string().contains("\nhint: "),
             "{error}"
         );
     }

@@ -130,7 +130,7 @@ pub struct Check {
     /// The property that the check verifies, in one sentence.
     pub about: &'static str,
     /// The function that performs the check. An error is the reason why the check was skipped.
-    run: fn(&Evidence<'_>) -> Result<Finding, String>,
+    run: fn(&Evidence<'_>) -> Result<Finding, Skipped>,
 }
 
 /// Every check of histories, in the order in which they are run and reported.
@@ -298,7 +298,8 @@ pub fn first_violation(reports: &[Report]) -> Option<&Violation> {
 impl Check {
     /// Performs the check. A skipped check examines nothing, and reports the reason.
     fn examine(&self, evidence: &Evidence<'_>) -> Finding {
-        (self.run)(evidence).unwrap_or_else(|reason| Finding::default().with_detail(reason))
+        (self.run)(evidence)
+            .unwrap_or_else(|reason| Finding::default().with_detail(reason.to_string()))
     }
 
     /// Converts this check's finding to a report with the cause of its violation.
@@ -446,12 +447,12 @@ impl Evidence<'_> {
     }
 
     /// The replay if it completed, or the reason why it is unavailable.
-    fn completed_replay(&self) -> Result<&Replay<'_>, String> {
+    fn completed_replay(&self) -> Result<&Replay<'_>, Skipped> {
         match &self.replay {
-            None => Err(NO_COMMITTED_LOG.to_owned()),
+            None => Err(Skipped::NoCommittedLog),
             Some(replay) => match &replay.wrong_write {
                 None => Ok(replay),
-                Some(wrong) => Err(format!("the replay stopped at {}", wrong.zxid)),
+                Some(wrong) => Err(Skipped::ReplayStopped(wrong.zxid)),
             },
         }
     }
@@ -530,5 +531,19 @@ impl Finding {
     }
 }
 
-/// The reason that a check reports if it needs a committed log and has none.
-const NO_COMMITTED_LOG: &str = "no committed log is available";
+/// The reason why a check does not apply to a run.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+pub(crate) enum Skipped {
+    #[error("no committed log is available")]
+    NoCommittedLog,
+    #[error("the replay stopped at {0}")]
+    ReplayStopped(Zxid),
+    #[error("no lock set was held")]
+    NoLockSet,
+    #[error("the run did not end in a quiescent state")]
+    NotQuiescent,
+    #[error("the run has no staleness bound")]
+    NoStalenessBound,
+    #[error("these servers do not guarantee this for writes whose response was lost")]
+    LostWritesMayLag,
+}

@@ -8,6 +8,7 @@ use super::Violation;
 use crate::cause::digest;
 use crate::redaction::is_same_text;
 use crate::text::{duration, quoted};
+use crate::{Error, error};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -84,7 +85,7 @@ pub struct Acceptance {
 
 impl Acceptance {
     /// Checks that no text is blank.
-    pub fn validate(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), Error> {
         let texts = [
             ("property", Some(&self.property)),
             ("behavior", self.behavior.as_ref()),
@@ -93,10 +94,8 @@ impl Acceptance {
         ];
         let is_blank = |text: &String| text.trim().is_empty();
         match texts.iter().find(|it| it.1.is_some_and(is_blank)) {
-            Some((key, _)) => Err(format!(
-                "`{key}` of [[accept]] is empty\n\
-                 hint: paste the lines that `zabsim explain` prints, and write your reason"
-            )),
+            Some((key, _)) => Err(error!("`{key}` of [[accept]] is empty")
+                .hint("paste the lines that `zabsim explain` prints, and write your reason")),
             None => Ok(()),
         }
     }

@@ -90,7 +90,7 @@ pub(super) fn read_records<'a>(
                     .sum();
                 Unreadable {
                     write: Some(&run.operations[file.write_at(offset)]),
-                    reason: input_error.what,
+                    reason: input_error.what.to_string(),
                 }
             })?;
         entries.extend(

@@ -16,6 +16,7 @@ use crate::linear::models::{Bank, BankAction};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_collections::{CompactCollect, CompactSort};
+use zabsim_types::error;
 
 /// The maximum number of candidates for the initial balances.
 const CANDIDATES_MAX: usize = 4_096;
@@ -89,10 +90,8 @@ fn translate_bank(
     let candidates = match initial {
         Some(initial) => {
             let Some(reported) = parse_balances(initial, &mut accounts) else {
-                let message = format!(
-                    "invalid initial value `{}` for a bank\nhint: pass a map of balances, such as {{0 100, 1 100}}",
-                    brief(initial)
-                );
+                let message = error!("invalid initial value `{}` for a bank", brief(initial))
+                    .hint(format!("pass a map of balances, such as {{0 100, 1 100}}"));
                 return Err(InputError::new(0, message));
             };
             let mut balances = vec![0; accounts.count()];

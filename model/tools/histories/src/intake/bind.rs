@@ -18,6 +18,7 @@ use crate::linear::models::{
 use serde_json::Value;
 use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
+use zabsim_types::error;
 
 pub use super::object::Object;
 pub use super::parts::{Bound, Part};
@@ -33,10 +34,8 @@ const WITH_INITIAL_VALUE: [Object; 4] = [
 /// Translates `calls` into the actions of `object`. `initial` overrides its default initial state.
 pub fn bind(calls: &Calls, object: Object, initial: Option<&Value>) -> Result<Bound, InputError> {
     if initial.is_some() && !WITH_INITIAL_VALUE.contains(&object) {
-        let what = format!(
-            "--initial does not apply to a {}\nhint: only the register, cas, multi-register and bank models accept an initial value",
-            object.title()
-        );
+        let what = error!("--initial does not apply to a {}", object.title())
+            .hint("only the register, cas, multi-register and bank models accept an initial value");
         return Err(InputError::new(0, what));
     }
     for call in &calls.calls {

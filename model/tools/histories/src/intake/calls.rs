@@ -15,6 +15,7 @@ use crate::linear::{NEVER, Position};
 use serde_json::Value;
 use std::sync::Arc;
 use zabsim_collections::{CompactSort, Lookup};
+use zabsim_types::error;
 
 /// The outcome of a call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -279,7 +280,7 @@ impl Calls {
             return Ok(());
         }
         if single_entry_times.len() != self.calls.len() {
-            let what = "the history mixes entries that have start and end times with invoke and completion entries\nhint: use one form throughout";
+            let what = error!("the history mixes entries that have start and end times with invoke and completion entries").hint("use one form throughout");
             return Err(InputError::new(0, what));
         }
         let callers = self.calls.iter().map(|call| (call.process, call.line));

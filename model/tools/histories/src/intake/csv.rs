@@ -9,6 +9,7 @@ use super::source::{ENTRY_BYTES_MAX, Source, too_long};
 use super::text::NO_TEXT;
 use super::typography::{is_blank, is_quote};
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
+use zabsim_types::error;
 
 /// One field of a record.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -134,5 +135,5 @@ fn is_well_quoted(raw: &str) -> bool {
 
 fn bad_quote(line: u64, problem: &str) -> InputError {
     let hint = "enclose the whole cell in quotes, and write a quote inside it as \"\"";
-    InputError::new(line, format!("{problem}\nhint: {hint}"))
+    InputError::new(line, error!("{problem}").hint(hint))
 }

@@ -153,7 +153,7 @@ impl<'s, 'a> Reader<'s, 'a> {
     }
 
     /// Returns an error with the message `what` at the current line.
-    fn fail<T>(&self, what: impl Into<String>) -> Result<T, InputError> {
+    fn fail<T>(&self, what: impl Into<zabsim_types::Error>) -> Result<T, InputError> {
         Err(InputError::new(self.source.line(), what))
     }
 
@@ -591,13 +591,17 @@ mod tests {
         for (text, line, what) in cases {
             let input_error = parse_all(text, false).expect_err(text);
             assert_eq!(input_error.line, line, "{text}");
-            assert!(input_error.what.contains(what), "{text}: {input_error}");
+            assert!(
+                input_error.what.to_string().contains(what),
+                "{text}: {input_error}"
+            );
         }
         let deep = "[".repeat(1_000);
         assert!(
             parse_all(&deep, false)
                 .expect_err("excessive nesting is rejected")
                 .what
+                .to_string()
                 .contains("deep")
         );
     }

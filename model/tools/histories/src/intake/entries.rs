@@ -315,7 +315,7 @@ mod tests {
         ] {
             let input_error = count(text).expect_err(what);
             assert!(
-                input_error.line == line && input_error.what.contains(what),
+                input_error.line == line && input_error.what.to_string().contains(what),
                 "{text}: {input_error}"
             );
         }
@@ -384,9 +384,9 @@ mod tests {
                     .to_lowercase();
                 assert!(
                     input_error.line == line
-                        && input_error.what.contains(lost)
-                        && input_error.what.contains(&named)
-                        && input_error.what.contains("value, val, values"),
+                        && input_error.what.to_string().contains(lost)
+                        && input_error.what.to_string().contains(&named)
+                        && input_error.what.to_string().contains("value, val, values"),
                     "{text}: {input_error}"
                 );
             }
@@ -396,7 +396,10 @@ mod tests {
         let apart = as_json(apart).replace("\"value\": null, ", "");
         let input_error = describe(&apart).expect_err("an unrecognized result column is rejected");
         assert!(
-            input_error.what.contains("no `read` has a result"),
+            input_error
+                .what
+                .to_string()
+                .contains("no `read` has a result"),
             "{input_error}"
         );
         // A status such as "OK" is not a value.
@@ -436,7 +439,8 @@ mod tests {
                     "stop",
                 ];
                 assert!(
-                    all.iter().all(|part| input_error.what.contains(part)),
+                    all.iter()
+                        .all(|part| input_error.what.to_string().contains(part)),
                     "{text}: {input_error}"
                 );
             }
@@ -479,7 +483,10 @@ mod tests {
             for text in [as_json(&table(times)), table(times)] {
                 let input_error = describe(&text).expect_err(times[0]);
                 assert!(
-                    input_error.what.contains("a spreadsheet has rounded them"),
+                    input_error
+                        .what
+                        .to_string()
+                        .contains("a spreadsheet has rounded them"),
                     "{input_error}"
                 );
             }

@@ -1,19 +1,20 @@
 //! The error type for invalid history files.
 
 use std::fmt;
+use zabsim_types::Error;
 
 /// An error in a history file, with its location.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct InputError {
     /// The line, counted from 1, or 0 if the error concerns the whole file.
     pub line: u64,
-    /// The message. It may end with a `hint:` line.
-    pub what: String,
+    /// The problem.
+    pub what: Error,
 }
 
 impl InputError {
     /// Creates an error at `line`.
-    pub fn new(line: u64, what: impl Into<String>) -> InputError {
+    pub fn new(line: u64, what: impl Into<Error>) -> InputError {
         InputError {
             line,
             what: what.into(),
@@ -34,18 +35,15 @@ pub fn json_error_message(error: &serde_json::Error) -> String {
 
 impl InputError {
     /// Formats the error as compilers do: `history.edn:12: …`.
-    pub fn in_file(&self, name: &str) -> String {
-        match self.line {
-            0 => format!("{name}: {}", self.what),
-            line => format!("{name}:{line}: {}", self.what),
-        }
+    pub fn in_file(&self, name: &str) -> Error {
+        self.what.clone().at_line(name, self.line)
     }
 }
 
 impl fmt::Display for InputError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.line {
-            0 => f.write_str(&self.what),
+            0 => self.what.fmt(f),
             line => write!(f, "line {line}: {}", self.what),
         }
     }

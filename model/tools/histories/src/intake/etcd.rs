@@ -12,6 +12,7 @@ use crate::linear::models::etcd::{
 };
 use serde_json::Value;
 use std::rc::Rc;
+use zabsim_types::{Error, error};
 
 /// Translates the calls of one etcd store.
 pub(super) fn store(group: &Group<'_>) -> Result<Part<Etcd>, InputError> {
@@ -32,9 +33,9 @@ fn translate_call(call: &RawCall) -> Result<Option<ModelAction<EtcdAction>>, Inp
 }
 
 /// Returns the error for a request or step (`what`) whose `Type` is not among the `known` types.
-fn unknown_type_error<T>(what: &str, value: &Value, known: &str) -> Result<T, String> {
+fn unknown_type_error<T>(what: &str, value: &Value, known: &str) -> Result<T, Error> {
     let found = brief(&value["Type"]);
-    Err(format!("invalid {what} `Type` `{found}`; expected {known}"))
+    Err(error!("invalid {what} `Type` `{found}`; expected {known}"))
 }
 
 /// Converts a JSON key to text. Null becomes the empty string.
@@ -46,13 +47,13 @@ fn to_text(value: &Value) -> Rc<str> {
     }
 }
 
-fn parse_request(input: &Value) -> Result<Request, String> {
+fn parse_request(input: &Value) -> Result<Request, Error> {
     let lease = |kind: &str| number(&input[kind]["LeaseID"]);
     Ok(match kind(input).as_str() {
         "range" => Request::Read(parse_range(&input["Range"])),
         "txn" => {
             let txn = &input["Txn"];
-            let steps = |name: &str| -> Result<Vec<Step>, String> {
+            let steps = |name: &str| -> Result<Vec<Step>, Error> {
                 list(&txn[name]).iter().map(parse_step).collect()
             };
             let conditions = list(&txn["Conditions"]).iter().map(|condition| Condition {
@@ -96,7 +97,7 @@ fn parse_range(range: &Value) -> Range {
     }
 }
 
-fn parse_step(step: &Value) -> Result<Step, String> {
+fn parse_step(step: &Value) -> Result<Step, Error> {
     // Older files store the arguments next to `Type` instead of in a nested object.
     let arguments_of = |name: &str| match &step[name] {
         Value::Null => step,

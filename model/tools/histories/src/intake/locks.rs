@@ -215,7 +215,10 @@ mod tests {
         for argument in ["0", "-1", "1.5", "{:permits 0}"] {
             let calls = one_acquire(argument, "ok");
             let error = bind_lock(&calls, semaphore).expect_err(argument);
-            assert!(error.what.contains("number of permits"), "{error}");
+            assert!(
+                error.what.to_string().contains("number of permits"),
+                "{error}"
+            );
             assert!(bind_lock(&calls, CountingLock::Reentrant).is_ok());
             assert!(bind_lock(&one_acquire(argument, "fail"), semaphore).is_ok());
         }

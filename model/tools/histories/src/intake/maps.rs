@@ -15,6 +15,7 @@ use super::required_fields::{self, PresentFields};
 use super::status;
 use serde_json::{Map, Number, Value};
 use zabsim_collections::CompactCollect;
+use zabsim_types::error;
 
 /// The fields of an entry, with their names in lower case.
 struct Fields(Map<String, Value>);
@@ -128,10 +129,8 @@ impl Fields {
                 // Some recorders put the operation's name in `type`.
                 (None, _) if *name == "type" || !is_strict => continue,
                 (None, _) => {
-                    let what = format!(
-                        "unrecognized `{name}`: {}\nhint: use ok, fail (no effect) or info (unknown outcome)",
-                        brief(&value)
-                    );
+                    let what = error!("unrecognized `{name}`: {}", brief(&value))
+                        .hint("use ok, fail (no effect) or info (unknown outcome)");
                     return Err(InputError::new(line, what));
                 }
             };

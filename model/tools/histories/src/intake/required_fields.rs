@@ -9,6 +9,7 @@ use super::error::InputError;
 use super::fields::{
     CALL, END, ERROR, INPUT, KIND, OPERATION, OUTPUT, PROCESS, RETURNED, SUCCESS, VALUE,
 };
+use zabsim_types::error;
 
 /// Operations that require an argument.
 const OPERATIONS_WITH_ARGUMENT: [&str; 9] = [
@@ -99,11 +100,10 @@ impl Requirement {
         let Requirement::Missing { line, names } = self else {
             return Ok(());
         };
-        let message = format!(
-            "{message}; the fields are {}\nhint: rename the field or column to one of {}",
-            names.join(", "),
+        let message = error!("{message}; the fields are {}", names.join(", ")).hint(format!(
+            "rename the field or column to one of {}",
             known.concat().join(", ")
-        );
+        ));
         Err(InputError::new(*line, message))
     }
 }

@@ -260,7 +260,7 @@ mod tests {
         }
         let input_error =
             decode(b"a\nb = \"\xe9\"\n", 1 << 20).expect_err("a legacy code page is rejected");
-        assert_eq!((input_error.line, &*input_error.what), (2, NO_TEXT));
+        assert_eq!(input_error, InputError::new(2, NO_TEXT));
         assert!(read(b"\xff\xfe{").is_err() && read(b"\xff\xfe\x00\xd8").is_err());
     }
 }

@@ -5,6 +5,7 @@
 
 use super::error::InputError;
 use std::collections::BTreeMap;
+use zabsim_types::error;
 
 /// Whether each number with four to six digits was first written with a period.
 #[derive(Debug, Default)]
@@ -23,10 +24,10 @@ impl Spellings {
         match number {
             Some(number) if *self.0.entry(number).or_insert(has_period) != has_period => {
                 let (high, low) = digits.split_at(digits.len() - 3);
-                let what = format!(
-                    "the file has both {high}.{low} and {digits}, which may be the same number\n\
-                     hint: export it without thousands separators, or with commas between the cells"
-                );
+                let what = error!(
+                    "the file has both {high}.{low} and {digits}, which may be the same number"
+                )
+                .hint("export it without thousands separators, or with commas between the cells");
                 Err(InputError::new(line, what))
             }
             _ => Ok(()),

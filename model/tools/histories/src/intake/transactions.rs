@@ -16,6 +16,7 @@ use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
+use zabsim_types::error;
 
 /// Parses `value`, the argument or result of `call`, as a list of micro-operations.
 fn parse_steps<'a>(call: &RawCall, value: &'a Value) -> Result<Vec<Step<'a>>, InputError> {
@@ -59,10 +60,11 @@ pub(super) fn registers(
         None => &empty_map,
         Some(Value::Object(initial)) => initial,
         Some(other) => {
-            let what = format!(
-                "invalid initial value `{}` for a multi-register\nhint: pass a map, such as {{:x 0, :y 0}}",
+            let what = error!(
+                "invalid initial value `{}` for a multi-register",
                 brief(other)
-            );
+            )
+            .hint(format!("pass a map, such as {{:x 0, :y 0}}"));
             return Err(InputError::new(0, what));
         }
     };

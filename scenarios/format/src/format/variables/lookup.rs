@@ -9,6 +9,7 @@ use zabsim_compose::{
     Context, EnvFiles, Source, Variable, escape_braces, read_env_files, read_secrets,
 };
 use zabsim_simulator::spec::secrets::Secrets;
+use zabsim_types::{Error, error};
 
 /// The maximum number of variables that refer to each other in a chain.
 const DEPTH_MAX: usize = 40;
@@ -49,7 +50,7 @@ impl<'a> Lookup<'a> {
     }
 
     /// Replaces the references in `text`. Without `[variables]`, a scenario has no references.
-    pub(super) fn expand(&mut self, mut text: &str, syntax: Syntax) -> Result<String, String> {
+    pub(super) fn expand(&mut self, mut text: &str, syntax: Syntax) -> Result<String, Error> {
         let (open, close) = match syntax {
             Syntax::Pattern => (r"\{variable:", r"\}"),
             _ => ("{variable:", "}"),
@@ -62,10 +63,10 @@ impl<'a> Lookup<'a> {
             let value = self.value(key)?;
             self.inserted_bytes += value.len();
             if self.inserted_bytes > BYTES_MAX {
-                return Err(format!(
-                    "the variables expand to more than {} MiB\nhint: pass large values in files",
-                    BYTES_MAX >> 20
-                ));
+                return Err(
+                    error!("the variables expand to more than {} MiB", BYTES_MAX >> 20)
+                        .hint("pass large values in files"),
+                );
             }
             out += before;
             out += &match syntax {
@@ -79,7 +80,7 @@ impl<'a> Lookup<'a> {
     }
 
     /// Returns the value of the entry `key`.
-    pub(super) fn value(&mut self, key: &str) -> Result<String, String> {
+    pub(super) fn value(&mut self, key: &str) -> Result<String, Error> {
         let Variable {
             name,
             source,
@@ -87,12 +88,12 @@ impl<'a> Lookup<'a> {
             is_secret,
             ..
         } = self.variables.get(key).ok_or_else(|| {
-            format!("unknown variable in {{variable:{key}}}\nhint: add it to [variables]")
+            error!("unknown variable in {{variable:{key}}}").hint("add it to [variables]")
         })?;
         let in_shell = Machine.variable(name);
         let value = match (source, &files.paths[..]) {
             (Source::File, [path]) => Some(read_file(path).map_err(|reason| {
-                format!("{path}: {reason}\nhint: the variable {name} needs this file")
+                error!("{path}: {reason}").hint(format!("the variable {name} needs this file"))
             })?),
             (Source::Manifest, paths) => {
                 if !self.files.contains_key(files) {
@@ -102,10 +103,8 @@ impl<'a> Lookup<'a> {
                     self.files.insert(files, secrets);
                 }
                 let missing = || {
-                    format!(
-                        "{} has no Secret value {name}\nhint: restore that manifest",
-                        paths.join(", ")
-                    )
+                    error!("{} has no Secret value {name}", paths.join(", "))
+                        .hint("restore that manifest")
                 };
                 Some(self.files[files].get(name).cloned().ok_or_else(missing)?)
             }
@@ -114,10 +113,10 @@ impl<'a> Lookup<'a> {
         };
         let value = value.ok_or_else(|| {
             let file = files.paths.last().map(|it| format!(", or set it in {it}"));
-            format!(
-                "the variable {name} is not set\nhint: zabsim does not store its value, so export it{}",
+            error!("the variable {name} is not set").hint(format!(
+                "zabsim does not store its value, so export it{}",
                 file.unwrap_or_default()
-            )
+            ))
         })?;
         match is_secret {
             true => self.secrets.declare(name, &value),
@@ -126,12 +125,11 @@ impl<'a> Lookup<'a> {
         Ok(value)
     }
 
-    fn contents(&mut self, files: &'a EnvFiles) -> Result<&BTreeMap<String, String>, String> {
+    fn contents(&mut self, files: &'a EnvFiles) -> Result<&BTreeMap<String, String>, Error> {
         if !self.files.contains_key(files) {
             if self.depth == DEPTH_MAX {
-                return Err(
-                    "the variables refer to each other\nhint: remove the cycle from `with`".into(),
-                );
+                return Err(error!("the variables refer to each other")
+                    .hint("remove the cycle from `with`"));
             }
             let mut resolved = files.clone();
             self.depth += 1;
@@ -156,7 +154,7 @@ impl<'a> Lookup<'a> {
 }
 
 /// Reads a text file that a scenario names. Only a regular file can be read again for each run.
-pub(super) fn read_file(path: &str) -> Result<String, String> {
+pub(super) fn read_file(path: &str) -> Result<String, Error> {
     let path = without_here(path).to_string();
     match Path::new(&path) {
         path if path.exists() && !path.is_file() => Err("not a regular file".into()),

@@ -10,6 +10,7 @@ use super::quoted;
 use super::reader::{FormatError, Table, Value};
 use std::collections::BTreeMap;
 use zabsim_compose::{Source, Variable};
+use zabsim_types::error;
 
 /// The entries of `[variables]`, by key.
 pub type Variables = BTreeMap<String, Variable>;
@@ -35,11 +36,12 @@ pub(super) fn read(top: &Table<'_>) -> Result<Variables, FormatError> {
 
 fn read_entry(key: &str, value: &Value<'_>) -> Result<Variable, FormatError> {
     if !value.is_table() || key.is_empty() || key.contains(['{', '}', '\\']) {
-        return Err(value.error(format!(
-            "invalid variable {}\nhint: name the source instead of the value, as in \
-             PASSWORD = {{ dotenv = \".env\" }}, or write {{}} for the shell",
-            quoted(key)
-        )));
+        return Err(
+            value.error(error!("invalid variable {}", quoted(key)).hint(format!(
+                "name the source instead of the value, as in \
+             PASSWORD = {{ dotenv = \".env\" }}, or write {{}} for the shell"
+            ))),
+        );
     }
     let table = value.table("a variable")?;
     let paths = |value: Value<'_>| value.one_or_more(|it| it.str().map(String::from));
@@ -61,7 +63,8 @@ fn read_entry(key: &str, value: &Value<'_>) -> Result<Variable, FormatError> {
     }
     if sources.count() > 0 || variable.source == Source::File && variable.files.paths.len() != 1 {
         return Err(value.error(
-            "a variable has one source\nhint: specify `dotenv`, `env_file`, `manifest` or a single `file`",
+            error!("a variable has one source")
+                .hint("specify `dotenv`, `env_file`, `manifest` or a single `file`"),
         ));
     }
     variable.files.raw = table.get("raw").map_or(Ok(Vec::new()), paths)?;

@@ -11,6 +11,7 @@ use zabsim_simulator::spec::{
     ServerProgram, current_source,
 };
 use zabsim_simulator::{ProgramSpec, validate_programs};
+use zabsim_types::{Error, error};
 
 impl Scenario {
     /// Returns the scenario with the current values of its variables, and the mask for its secrets.
@@ -18,7 +19,7 @@ impl Scenario {
     ///
     /// # Errors
     /// Names each variable that is missing.
-    pub fn resolve(&self) -> Result<(Scenario, Mask), String> {
+    pub fn resolve(&self) -> Result<(Scenario, Mask), Error> {
         let mut resolved = self.clone();
         resolved.variables.clear();
         let mut resolver = Resolver {
@@ -44,7 +45,7 @@ impl Scenario {
             resolver.layers(&mut servers.layers);
         }
         if !resolver.errors.is_empty() {
-            return Err(Vec::from_iter(resolver.errors).join("\nerror: "));
+            return Err(Vec::from_iter(resolver.errors).join("\nerror: ").into());
         }
         let servers = resolved.plan.ensemble.real_servers.as_ref();
         let mask = resolver
@@ -62,9 +63,11 @@ impl Scenario {
     pub fn check_resolved<T, E: ToString>(
         &self,
         check: impl FnOnce(&Scenario) -> Result<T, E>,
-    ) -> Result<T, String> {
+    ) -> Result<T, Error> {
         let (resolved, mask) = self.resolve()?;
-        check(&resolved).map_err(|error| mask.apply(&error.to_string()).into_owned())
+        check(&resolved)
+            .map_err(|error| mask.apply(&error.to_string()).into_owned())
+            .map_err(Error::from)
     }
 
     /// Returns the mask for the credentials that are written in the scenario itself. Reads no
@@ -79,18 +82,18 @@ impl Scenario {
     ///
     /// # Errors
     /// If a variable is missing, or no longer has its stored checksum.
-    pub fn pin_variables(&mut self) -> Result<(Scenario, Mask), String> {
+    pub fn pin_variables(&mut self) -> Result<(Scenario, Mask), Error> {
         let ((resolved, mask), variables) = (self.resolve()?, self.variables.clone());
         let mut lookup = Lookup::new(&variables);
         for (key, variable) in self.variables.iter_mut().filter(|(_, it)| !it.is_secret) {
             let value = lookup.value(key).ok().filter(|it| mask.apply(it) == *it);
             let current = value.map(|it| xxhash_rust::xxh3::xxh3_64(it.as_bytes()) as u16);
             if variable.checksum.is_some() && variable.checksum != current {
-                return Err(format!(
-                    "the variable {} has changed since the campaign started\n\
-                     hint: restore its value, or start a new campaign",
+                return Err(error!(
+                    "the variable {} has changed since the campaign started",
                     variable.name
-                ));
+                )
+                .hint("restore its value, or start a new campaign"));
             }
             variable.checksum = current;
         }
@@ -219,7 +222,7 @@ impl Resolver<'_> {
     fn text(&mut self, text: &mut String, syntax: Syntax) {
         match self.lookup.expand(text, syntax) {
             Ok(expanded) => *text = expanded,
-            Err(error) => _ = self.errors.insert(error),
+            Err(error) => _ = self.errors.insert(error.to_string()),
         }
     }
 }

@@ -11,6 +11,7 @@ use std::io;
 use std::sync::mpsc::{Receiver, TryRecvError};
 use zabsim_simulator::debugger::StoppedRun;
 use zabsim_simulator::debugger::programs::{Channel, Demand, Inspector};
+use zabsim_types::Error;
 
 /// Passes zabsim's stdin to a [`Channel`] into the host. It passes one line at a time, and only
 /// when the program waits for input.
@@ -78,7 +79,7 @@ impl Command {
 }
 
 impl Tool for Command {
-    fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, String> {
+    fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, Error> {
         let Command {
             target,
             words,

@@ -12,6 +12,7 @@ use std::time::Duration;
 use zabsim_runner::run::shell_word;
 use zabsim_simulator::debugger::StoppedRun;
 use zabsim_simulator::debugger::programs::{Process, SHIM_FILE_NAME, shim};
+use zabsim_types::Error;
 
 /// The interval at which zabsim checks whether gdb has exited, in microseconds of virtual time.
 const CHECK_INTERVAL_US: u64 = 10_000;
@@ -37,7 +38,7 @@ impl Gdb {
         target: Target,
         arguments: Vec<OsString>,
         console: &Console,
-    ) -> Result<Gdb, String> {
+    ) -> Result<Gdb, Error> {
         require("gdb", "--version", "gdb")?;
         let directory = tempfile::tempdir().map_err(failed("create a temporary directory"))?;
         let copy = directory.path().join(SHIM_FILE_NAME);
@@ -82,7 +83,7 @@ impl Gdb {
     }
 
     /// Returns gdb's exit code, or `None` if it is still running.
-    fn exit_code(&mut self) -> Result<Option<u8>, String> {
+    fn exit_code(&mut self) -> Result<Option<u8>, Error> {
         let child = self.child.as_mut().expect("gdb has started");
         let status = child.try_wait().map_err(failed("wait for gdb"))?;
         status.map(|_| wait_for_exit(child)).transpose()
@@ -97,7 +98,7 @@ fn is_traced_and_running(native_id: i32) -> bool {
 }
 
 impl Tool for Gdb {
-    fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, String> {
+    fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, Error> {
         // Skip shells, unless the user selected a process or the host has only shells.
         let is_shell = |process: &Process| SHELLS.iter().any(|it| process.executable.ends_with(it));
         let takes_any = self.target.has_pid() || self.target.processes(run)?.iter().all(is_shell);
@@ -123,12 +124,12 @@ impl Tool for Gdb {
         self.resume(run)
     }
 
-    fn resume(&mut self, run: &mut dyn StoppedRun) -> Result<Next, String> {
+    fn resume(&mut self, run: &mut dyn StoppedRun) -> Result<Next, Error> {
         let next = Next::StopAt(run.now().plus(CHECK_INTERVAL_US));
         Ok(self.exit_code()?.map_or(next, Next::Exit))
     }
 
-    fn finish(&mut self) -> Result<u8, String> {
+    fn finish(&mut self) -> Result<u8, Error> {
         self.child.as_mut().map_or(Ok(0), wait_for_exit)
     }
 }

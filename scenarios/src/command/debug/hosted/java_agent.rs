@@ -10,6 +10,7 @@ use super::tool::failed;
 use std::fs;
 use zabsim_simulator::debugger::programs::{Channel, JAVA_OPTION_VARIABLE, Language, Process};
 use zabsim_simulator::debugger::{HostVariable, StoppedRun};
+use zabsim_types::{Error, error};
 
 /// The port on which the agent listens inside the host. It is below the ephemeral range.
 const PORT: u16 = 31_517;
@@ -48,14 +49,14 @@ fn supports_onjcmd(jvm: &Process) -> Option<bool> {
 }
 
 /// Starts the agent of the target's JVM if it is dormant, and connects to it.
-pub(super) fn connect(target: &mut Target, run: &mut dyn StoppedRun) -> Result<Channel, String> {
+pub(super) fn connect(target: &mut Target, run: &mut dyn StoppedRun) -> Result<Channel, Error> {
     let jvm = target.process(run, "Java process", is_java)?;
     if jvm.library("libjdwp.so").is_none() {
-        return Err(format!(
-            "the JVM of {} did not load the debugging agent\n\
-             hint: start it with the `java` command, and pass on the environment that it inherits",
+        return Err(error!(
+            "the JVM of {} did not load the debugging agent",
             target.host
-        ));
+        )
+        .hint("start it with the `java` command, and pass on the environment that it inherits"));
     }
     let pid = jvm.pid;
     if let Ok(channel) = target.inspect(run)?.connect_tcp(pid, PORT) {

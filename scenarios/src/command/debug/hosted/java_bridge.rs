@@ -17,6 +17,7 @@ use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::time::Duration;
 use zabsim_simulator::debugger::StoppedRun;
 use zabsim_simulator::debugger::programs::Channel;
+use zabsim_types::{Error, error};
 
 /// The text that each side sends first.
 const HANDSHAKE: &[u8; 14] = b"JDWP-Handshake";
@@ -152,12 +153,12 @@ impl Bridge {
         port: u16,
         jdb_arguments: Option<Vec<OsString>>,
         console: Console,
-    ) -> Result<Bridge, String> {
+    ) -> Result<Bridge, Error> {
         if jdb_arguments.is_some() {
             require("jdb", "-version", "a JDK")?;
         }
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
-            format!("cannot listen on 127.0.0.1:{port}: {error}\nhint: pass another port to --jdwp")
+            error!("cannot listen on 127.0.0.1:{port}: {error}").hint("pass another port to --jdwp")
         })?;
         Ok(Bridge {
             target,
@@ -171,7 +172,7 @@ impl Bridge {
 
     /// Performs the handshake with the agent and suspends the JVM. Returns the `VM_START` event for
     /// the JVM's oldest thread.
-    fn suspend(&mut self, run: &mut dyn StoppedRun, jvm: Channel) -> Result<Packet, String> {
+    fn suspend(&mut self, run: &mut dyn StoppedRun, jvm: Channel) -> Result<Packet, Error> {
         /// The kind of the event `VM_START`.
         const VM_START: u8 = 90;
         let commands = [SUSPEND_ALL, ALL_THREADS].map(|command| Packet::new(command, &[]).0);
@@ -290,7 +291,7 @@ fn read_packets(mut debugger: TcpStream) -> Receiver<Packet> {
 }
 
 impl Tool for Bridge {
-    fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, String> {
+    fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, Error> {
         let jvm = java_agent::connect(&mut self.target, run)?;
         let start = self.suspend(run, jvm)?;
         let failure = failed("connect the Java debugger");
@@ -310,7 +311,7 @@ impl Tool for Bridge {
         self.resume(run)
     }
 
-    fn resume(&mut self, run: &mut dyn StoppedRun) -> Result<Next, String> {
+    fn resume(&mut self, run: &mut dyn StoppedRun) -> Result<Next, Error> {
         // An error means that one side has closed its connection.
         if self.relay(run).unwrap_or(false) {
             return Ok(Next::after_next_event(run));
@@ -320,7 +321,7 @@ impl Tool for Bridge {
         Ok(Next::Exit(code))
     }
 
-    fn finish(&mut self) -> Result<u8, String> {
+    fn finish(&mut self) -> Result<u8, Error> {
         if let Some(connections) = self.connections.take() {
             let _ = connections.debugger.shutdown(Shutdown::Both);
         }

@@ -27,15 +27,15 @@ use zabsim_runner::host_files::dump_stacks;
 use zabsim_runner::run::{commands, shell_word};
 use zabsim_simulator::RunContext;
 use zabsim_simulator::debugger::{Debugger, HostState, HostVariable, StoppedRun};
-use zabsim_types::Time;
 use zabsim_types::run::Verdict;
+use zabsim_types::{Error, Time, error};
 
 /// Examines `saved` with the tool that `arguments` select, and returns the exit code.
 pub(super) fn debug(
     saved: &SavedRun,
     arguments: &Arguments,
     output: &mut Output<'_>,
-) -> Result<u8, String> {
+) -> Result<u8, Error> {
     let scenario = saved.pinned_scenario();
     if let Some(note) = scenario.plan.relocation.note() {
         output.note(&note);
@@ -96,7 +96,7 @@ fn select_tool(
     arguments: &Arguments,
     target: Option<Target>,
     console: Console,
-) -> Result<Box<dyn Tool>, String> {
+) -> Result<Box<dyn Tool>, Error> {
     let words = arguments.command.clone();
     Ok(match target {
         Some(target) if arguments.gdb => Box::new(gdb::Gdb::new(target, words, &console)?),
@@ -119,7 +119,7 @@ struct Stacks {
 }
 
 impl Tool for Stacks {
-    fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, String> {
+    fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, Error> {
         if let Some(target) = &mut self.target {
             // Fail with a helpful error if the host is not running.
             target.processes(run)?;
@@ -152,7 +152,7 @@ enum State {
     /// The run continues under the tool.
     Attached,
     /// The tool has finished, with an exit code or an error.
-    Ended(Result<u8, String>),
+    Ended(Result<u8, Error>),
 }
 
 impl Session {
@@ -235,10 +235,11 @@ fn describe_end(rerun: &Rerun) -> String {
 
 /// Prints the error for a run that does not reproduce, and returns the exit code.
 fn report_divergence(arguments: &Arguments, reason: &str, output: &mut Output<'_>) -> u8 {
-    output.error(&format!(
-        "cannot debug {}: {reason}\nhint: `zabsim replay {}` shows what differs",
-        arguments.run.display(),
-        shell_word(&arguments.run)
-    ));
+    output.error(
+        error!("cannot debug {}: {reason}", arguments.run.display()).hint(format!(
+            "`zabsim replay {}` shows what differs",
+            shell_word(&arguments.run)
+        )),
+    );
     Verdict::Diverged.exit_code()
 }

@@ -8,6 +8,7 @@ use super::tool::{Next, Tool, failed};
 use std::io;
 use zabsim_simulator::debugger::StoppedRun;
 use zabsim_simulator::debugger::programs::{Channel, Inspector, Language};
+use zabsim_types::{Error, error};
 
 /// The byte with which `attach_pdb.py` reports that the user has quit.
 const QUIT: u8 = 0;
@@ -64,25 +65,22 @@ impl Pdb {
 }
 
 impl Tool for Pdb {
-    fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, String> {
+    fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, Error> {
         let process = (self.target).process(run, "Python process", |process| {
             process.language == Language::Python
         })?;
         let started =
             (self.target.inspect(run)?).run_python(process.pid, include_str!("attach_pdb.py"));
         let [input, output] = started.map_err(|error| {
-            format!(
-                "cannot start pdb in process {}: {error}\n\
-                 hint: pdb needs a dynamically linked CPython that has finished starting",
-                process.pid
-            )
+            error!("cannot start pdb in process {}: {error}", process.pid)
+                .hint("pdb needs a dynamically linked CPython that has finished starting")
         })?;
         self.channels = Some((Stdin::new(input), output));
         self.target.step(run);
         self.resume(run)
     }
 
-    fn resume(&mut self, run: &mut dyn StoppedRun) -> Result<Next, String> {
+    fn resume(&mut self, run: &mut dyn StoppedRun) -> Result<Next, Error> {
         while let Some(inspector) = self.target.try_inspect(run) {
             match self
                 .exchange(inspector)

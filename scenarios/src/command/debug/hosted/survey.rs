@@ -8,7 +8,7 @@ use zabsim_runner::host_files::default_stop;
 use zabsim_simulator::RunContext;
 use zabsim_simulator::debugger::programs::{Inspector, Process};
 use zabsim_simulator::debugger::{Debugger, HostState, StoppedRun};
-use zabsim_types::Time;
+use zabsim_types::{Error, Time, error};
 
 /// The maximum time by which [`survey`] moves the default stop back, in microseconds. It exceeds
 /// the longest time by which a host can run ahead of virtual time.
@@ -41,7 +41,7 @@ pub(super) fn survey(
     saved: &SavedRun,
     at: Option<Time>,
     host: Option<&str>,
-) -> Result<Survey, String> {
+) -> Result<Survey, Error> {
     // The candidates for the stop are `first`, `last` and the time of each event between them. The
     // latest acceptable candidate becomes the stop.
     let last = at.unwrap_or_else(|| default_stop(&saved.report));
@@ -79,9 +79,9 @@ pub(super) fn survey(
         }
         stop
     });
-    let hint = "hint: choose an earlier time with --at";
+    let hint = "choose an earlier time with --at";
     (latest.map(Survey::Reproduced))
-        .ok_or_else(|| format!("the run ends before it passes {last}\n{hint}"))
+        .ok_or_else(|| error!("the run ends before it passes {last}").hint(hint))
 }
 
 /// Describes the current stop, with the processes of `host` if one is given.

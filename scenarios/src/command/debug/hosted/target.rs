@@ -5,7 +5,7 @@ use zabsim_format::format::Scenario;
 use zabsim_simulator::ProgramSpec;
 use zabsim_simulator::debugger::programs::{Inspector, Process};
 use zabsim_simulator::debugger::{HostState, StoppedRun};
-use zabsim_types::Time;
+use zabsim_types::{Error, Time, error};
 
 /// The timeout of [`Target::wait_for`], in microseconds of virtual time.
 const WAIT_US_MAX: u64 = 600_000_000;
@@ -17,20 +17,18 @@ pub(super) fn select_host(
     scenario: &Scenario,
     named: Option<&str>,
     is_required: bool,
-) -> Result<Option<String>, String> {
+) -> Result<Option<String>, Error> {
     let ensemble = &scenario.plan.ensemble;
     let servers = (1..=ensemble.servers()).filter(|_| ensemble.real_servers.is_some());
     let mut hosts: Vec<String> = servers.map(|id| format!("s{id}")).collect();
     hosts.extend(scenario.programs.iter().flat_map(ProgramSpec::names));
-    let hint = format!("hint: pass --host with one of {}", hosts.join(", "));
+    let hint = format!("pass --host with one of {}", hosts.join(", "));
     match (named, &hosts[..]) {
         (Some(name), _) if hosts.iter().any(|host| host == name) => Ok(Some(name.to_string())),
-        (Some(name), _) => Err(format!(
-            "no program or real server is named \"{name}\"\n{hint}"
-        )),
+        (Some(name), _) => Err(error!("no program or real server is named \"{name}\"").hint(&hint)),
         (None, _) if !is_required => Ok(None),
         (None, [only]) => Ok(Some(only.clone())),
-        (None, _) => Err(format!("the run has several hosts\n{hint}")),
+        (None, _) => Err(error!("the run has several hosts").hint(&hint)),
     }
 }
 
@@ -64,18 +62,16 @@ impl Target {
     pub(super) fn inspect<'a>(
         &mut self,
         run: &'a mut dyn StoppedRun,
-    ) -> Result<Inspector<'a>, String> {
+    ) -> Result<Inspector<'a>, Error> {
         let (host, now) = (self.host.clone(), run.now());
         self.try_inspect(run).ok_or_else(|| {
-            format!(
-                "the program of {host} ended at about {now}, before the debugger had finished\n\
-                 hint: choose an earlier time with --at"
-            )
+            error!("the program of {host} ended at about {now}, before the debugger had finished")
+                .hint("choose an earlier time with --at")
         })
     }
 
     /// Lists the processes. Fails if there are none.
-    pub(super) fn processes(&mut self, run: &mut dyn StoppedRun) -> Result<Vec<Process>, String> {
+    pub(super) fn processes(&mut self, run: &mut dyn StoppedRun) -> Result<Vec<Process>, Error> {
         let listed = self
             .try_inspect(run)
             .map(|mut inspector| inspector.processes());
@@ -86,13 +82,10 @@ impl Target {
         let (host, now) = (&self.host, run.now());
         Err(
             match run.hosts().contains(&(host.clone(), HostState::Exiting)) {
-                true => format!(
-                    "the program of {host} is already exiting at {now}\n\
-                 hint: choose a slightly earlier time with --at"
-                ),
-                false => format!(
-                    "{host} is not running at {now}\n\
-                 hint: choose another time with --at; `zabsim report` shows when each host runs"
+                true => error!("the program of {host} is already exiting at {now}")
+                    .hint("choose a slightly earlier time with --at"),
+                false => error!("{host} is not running at {now}").hint(
+                    "choose another time with --at; `zabsim report` shows when each host runs",
                 ),
             },
         )
@@ -116,7 +109,7 @@ impl Target {
         run: &mut dyn StoppedRun,
         kind: &str,
         is_suitable: impl Fn(&Process) -> bool,
-    ) -> Result<Process, String> {
+    ) -> Result<Process, Error> {
         let processes = self.processes(run)?;
         self.select(&processes, is_suitable)
             .cloned()
@@ -125,18 +118,21 @@ impl Target {
                     let name = process.executable.file_name().unwrap_or_default();
                     format!("{} ({})", process.pid, name.display())
                 };
-                format!(
-                    "{} has no {kind}{} at {}\nhint: its processes are {}",
+                error!(
+                    "{} has no {kind}{} at {}",
                     self.host,
                     self.pid
                         .map_or(String::new(), |pid| format!(" with ID {pid}")),
-                    run.now(),
+                    run.now()
+                )
+                .hint(format!(
+                    "its processes are {}",
                     processes
                         .iter()
                         .map(describe)
                         .collect::<Vec<_>>()
                         .join(", ")
-                )
+                ))
             })
     }
 
@@ -157,8 +153,8 @@ impl Target {
         &mut self,
         run: &mut dyn StoppedRun,
         what: &str,
-        mut attempt: impl FnMut(&mut Target, &mut dyn StoppedRun) -> Result<Option<T>, String>,
-    ) -> Result<T, String> {
+        mut attempt: impl FnMut(&mut Target, &mut dyn StoppedRun) -> Result<Option<T>, Error>,
+    ) -> Result<T, Error> {
         let deadline = run.now().plus(WAIT_US_MAX);
         self.step(run);
         loop {
@@ -166,12 +162,14 @@ impl Target {
                 return Ok(value);
             }
             let Some(next) = run.next_event_at().filter(|next| *next <= deadline) else {
-                return Err(format!(
-                    "gave up waiting for {what} after {} of virtual time\n\
-                     hint: check with --stacks whether {} is paused or blocked at this time",
-                    Time(WAIT_US_MAX),
+                return Err(error!(
+                    "gave up waiting for {what} after {} of virtual time",
+                    Time(WAIT_US_MAX)
+                )
+                .hint(format!(
+                    "check with --stacks whether {} is paused or blocked at this time",
                     self.host
-                ));
+                )));
             };
             run.advance(next);
         }

@@ -5,7 +5,7 @@
 use std::io;
 use std::process::{Child, Command, Stdio};
 use zabsim_simulator::debugger::StoppedRun;
-use zabsim_types::Time;
+use zabsim_types::{Error, Time, error};
 
 /// The action that follows a stop, as the tool decides.
 pub(super) enum Next {
@@ -25,30 +25,31 @@ impl Next {
 /// A way to examine a run. Virtual time is frozen while a method blocks.
 pub(super) trait Tool: Send {
     /// Handles the first stop.
-    fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, String>;
+    fn attach(&mut self, run: &mut dyn StoppedRun) -> Result<Next, Error>;
 
     /// Handles a stop that the tool has requested with [`Next::StopAt`].
-    fn resume(&mut self, _run: &mut dyn StoppedRun) -> Result<Next, String> {
+    fn resume(&mut self, _run: &mut dyn StoppedRun) -> Result<Next, Error> {
         Ok(Next::Exit(0))
     }
 
     /// Returns the exit code after the run has reached its end with the tool still attached.
-    fn finish(&mut self) -> Result<u8, String> {
+    fn finish(&mut self) -> Result<u8, Error> {
         Ok(0)
     }
 }
 
 /// Checks that the debugger `name` can be started. `package` names the software that provides it.
-pub(super) fn require(name: &str, version_flag: &str, package: &str) -> Result<(), String> {
+pub(super) fn require(name: &str, version_flag: &str, package: &str) -> Result<(), Error> {
     let mut command = Command::new(name);
     command.arg(version_flag).stdin(Stdio::null());
     command.output().map(drop).map_err(|error| {
-        format!("cannot start {name}: {error}\nhint: install {package}, and add it to PATH")
+        error!("cannot start {name}: {error}")
+            .hint(format!("install {package}, and add it to PATH"))
     })
 }
 
 /// Waits for a debugger to exit, and returns its exit code.
-pub(super) fn wait_for_exit(debugger: &mut Child) -> Result<u8, String> {
+pub(super) fn wait_for_exit(debugger: &mut Child) -> Result<u8, Error> {
     let status = debugger.wait().map_err(failed("wait for the debugger"))?;
     Ok(status.code().map_or(1, |code| code as u8))
 }

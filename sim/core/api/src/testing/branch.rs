@@ -7,6 +7,7 @@ use zabsim_driver::cargo::{Case, SCRIPT_FILE, TestCall};
 use zabsim_engine::faults::aimed::AIMED_KINDS;
 use zabsim_engine::spec::{BranchPoint, FaultGoal};
 use zabsim_types::visible::visible_json;
+use zabsim_types::{Error, error};
 
 pub(super) const VARIABLE: &str = "ZABSIM_BRANCH";
 
@@ -36,10 +37,10 @@ pub fn text(case: &Case) -> String {
 }
 
 /// Returns `test` on the branch `text`. `saved` is the directory of the seed's saved run.
-pub fn follow(test: &Case, call: &TestCall, text: &str, saved: &Path) -> Result<Case, String> {
+pub fn follow(test: &Case, call: &TestCall, text: &str, saved: &Path) -> Result<Case, Error> {
     if text == SAVED {
         let record = store::read_record(&saved.join(SCRIPT_FILE))
-            .map_err(|it| format!("it needs the saved run: {it}"))?;
+            .map_err(|it| error!("it needs the saved run: {it}"))?;
         let may_be_the_call = record.test.call == call.call || !record.test.failed_calls.is_empty();
         return match record.test.location == call.location && may_be_the_call {
             true => test.with_script(&record.script),
@@ -61,7 +62,7 @@ pub fn follow(test: &Case, call: &TestCall, text: &str, saved: &Path) -> Result<
         .collect();
     for (after_us, target, site, kind) in goals {
         if AIMED_KINDS.iter().all(|it| it.name != kind) {
-            return Err(format!("unknown kind of fault {kind:?}"));
+            return Err(error!("unknown kind of fault {kind:?}"));
         }
         case.goals.push(FaultGoal {
             after_us,

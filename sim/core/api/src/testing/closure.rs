@@ -12,6 +12,7 @@ use zabsim_engine::spec::{AIMED_PROFILE, RequiredHolder};
 use zabsim_engine::verification::Variation;
 use zabsim_guarantees::holders::calm;
 use zabsim_types::run::{CheckKind, Class, Finding, Verdict};
+use zabsim_types::{Error, error};
 
 /// The state that the runs of a closure share.
 pub(super) struct Closure<'a> {
@@ -100,13 +101,13 @@ impl<'a> Closure<'a> {
     }
 
     /// Fails if there were runs, but none could check one of the deadlines.
-    pub(super) fn require_checked(&self) -> Result<(), String> {
+    pub(super) fn require_checked(&self) -> Result<(), Error> {
         match self.held.iter().find(|it| !it.1.load(Relaxed)) {
-            Some((held, _)) if self.has_run.load(Relaxed) => Err(format!(
-                "the deadline of {:?} was not checked, because no fault-free period was that long\n\
-                 hint: let the test run longer after its faults, or pass a shorter time to `held`",
+            Some((held, _)) if self.has_run.load(Relaxed) => Err(error!(
+                "the deadline of {:?} was not checked, because no fault-free period was that long",
                 held.what
-            )),
+            )
+            .hint("let the test run longer after its faults, or pass a shorter time to `held`")),
             _ => Ok(()),
         }
     }

@@ -7,7 +7,7 @@ use zabsim_engine::run::RunOutcome;
 use zabsim_engine::spec::{Action, Fault, HostTarget};
 use zabsim_types::cause::without_copy_number;
 use zabsim_types::text::quoted;
-use zabsim_types::{HistoryKind, ProcessId};
+use zabsim_types::{Error, HistoryKind, ProcessId, error};
 
 /// The faults and checks that the runs of a test have exercised so far.
 #[derive(Default)]
@@ -68,15 +68,13 @@ impl Exercise {
     }
 
     /// Fails if the script names a process that no run has started.
-    pub(super) fn require_names(&self) -> Result<(), String> {
+    pub(super) fn require_names(&self) -> Result<(), Error> {
         let Some(name) = self.named.difference(&self.processes).next() else {
             return Ok(());
         };
         let known = Vec::from_iter(self.processes.iter().map(|name| format!(", {name}"))).concat();
-        Err(format!(
-            "invalid script: unknown target {}\nhint: use a target such as leader, follower, s1{known}",
-            quoted(name)
-        ))
+        Err(error!("invalid script: unknown target {}", quoted(name))
+            .hint(format!("use a target such as leader, follower, s1{known}")))
     }
 
     /// Returns a warning for each part of the test that no run has exercised.

@@ -21,6 +21,7 @@ use zabsim_engine::directed::LocalBody;
 use zabsim_engine::run::RunOutcome;
 use zabsim_types::cause::digest;
 use zabsim_types::visible::shown;
+use zabsim_types::{Error, error};
 
 /// The maximum number of runs that shrink an input.
 const SHRINK_RUNS_MAX: usize = 1_000;
@@ -36,7 +37,7 @@ struct Recipe {
 }
 
 impl Recipe {
-    fn parse(text: &str) -> Result<Recipe, String> {
+    fn parse(text: &str) -> Result<Recipe, Error> {
         let parse = || match Vec::from_iter(text.split(':'))[..] {
             [seed, steps, digest] if steps.len() <= SHRINK_RUNS_MAX => Some(Recipe {
                 seed: seed.parse().ok()?,
@@ -48,9 +49,7 @@ impl Recipe {
             }),
             _ => None,
         };
-        parse().ok_or(format!(
-            "invalid `input` {text:?}\nhint: restore or delete the file"
-        ))
+        parse().ok_or(error!("invalid `input` {text:?}").hint("restore or delete the file"))
     }
 }
 
@@ -68,7 +67,7 @@ struct Property<'a, S: Strategy<Value = (Setup, T)>, T> {
     location: &'static Location<'static>,
     variables: Variables,
     /// `Ok` once some input has checked its `held` deadlines, or `None` before the first input.
-    deadlines: RefCell<Option<Result<(), String>>>,
+    deadlines: RefCell<Option<Result<(), Error>>>,
 }
 
 /// Implements `strategy::check`.
@@ -92,7 +91,7 @@ pub(crate) fn check<T: Clone + Debug + Sync>(
 }
 
 impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T> {
-    fn dispatch(&self, declared: &mut dyn Iterator<Item = u64>) -> Result<(), String> {
+    fn dispatch(&self, declared: &mut dyn Iterator<Item = u64>) -> Result<(), Error> {
         if let Some(saved) = self.saved_input() {
             let recipe = saved.map_or(Ok(Recipe::default()), |text| Recipe::parse(&text))?;
             return self.report(recipe, self.variables.clone());
@@ -122,13 +121,12 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
                         ..Variables::default()
                     },
                 )?;
-                return Err("the input passed when it ran again\n\
-                            hint: keep no state outside the simulation"
-                    .into());
+                return Err(error!("the input passed when it ran again")
+                    .hint("keep no state outside the simulation"));
             }
         }
         if runs == 0 {
-            return Err(zabsim_driver::Error::NoSeeds.to_string());
+            return Err(zabsim_driver::SetError::NoSeeds.into());
         }
         if self.variables.seed.is_none() {
             self.deadlines.take().transpose()?;
@@ -155,11 +153,11 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
         call.input.filter(|_| is_own)
     }
 
-    fn run_regressions(&self) -> Result<(), String> {
+    fn run_regressions(&self) -> Result<(), Error> {
         for (file, record) in store::regressions(&self.reporter.test)? {
             if let Some(text) = self.own_input(record.test) {
                 let recipe =
-                    Recipe::parse(&text).map_err(|error| format!("{}: {error}", file.display()))?;
+                    Recipe::parse(&text).map_err(|error| error!("{}: {error}", file.display()))?;
                 self.with_input(recipe, &|setup, code, reporter| {
                     setup
                         .session(&|run| code(run), Variables::default())
@@ -170,13 +168,13 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
         Ok(())
     }
 
-    fn tree(&self, seed: u64) -> Result<S::Tree, String> {
+    fn tree(&self, seed: u64) -> Result<S::Tree, Error> {
         let key = [seed.to_le_bytes(); 4].concat();
         let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &key);
         let tree = self
             .strategy
             .new_tree(&mut TestRunner::new_with_rng(Config::default(), rng));
-        tree.map_err(|reason| format!("the strategy generated no input for seed {seed}: {reason}"))
+        tree.map_err(|reason| error!("the strategy generated no input for seed {seed}: {reason}"))
     }
 
     /// Calls `act` with the code of the test for `input`.
@@ -196,7 +194,7 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
         seed: u64,
         value: (Setup, T),
         exercise: &mut Exercise,
-    ) -> Result<RunOutcome, String> {
+    ) -> Result<RunOutcome, Error> {
         let case = scripted(&value.0.case(None), value.0.script.as_ref())?.generate(seed);
         let outcome = self.with_code(&value, |code| code(case.variation())(None, false));
         exercise.add(&case, &outcome);
@@ -210,7 +208,7 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
         mut tree: S::Tree,
         check: &str,
         deadline: Deadline,
-    ) -> Result<Recipe, String> {
+    ) -> Result<Recipe, Error> {
         let (mut steps, mut best, mut has_failed) = (String::new(), 0, true);
         while steps.len() < SHRINK_RUNS_MAX && !deadline.has_passed() {
             match has_failed {
@@ -234,7 +232,7 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
     }
 
     /// Handles an input as any other test does, which prints and saves a failure.
-    fn report(&self, recipe: Recipe, variables: Variables) -> Result<(), String> {
+    fn report(&self, recipe: Recipe, variables: Variables) -> Result<(), Error> {
         self.with_input(recipe, &|setup, code, reporter| {
             (setup.session(&|run| code(run), variables.clone()))
                 .dispatch(reporter, &mut std::iter::empty())
@@ -242,7 +240,7 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
     }
 
     /// Generates the input of `recipe` and calls `act`. Adds the input to an error.
-    fn with_input(&self, mut recipe: Recipe, act: &Act<'_>) -> Result<(), String> {
+    fn with_input(&self, mut recipe: Recipe, act: &Act<'_>) -> Result<(), Error> {
         let mut tree = self.tree(recipe.seed)?;
         for step in recipe.steps.chars() {
             _ = if step == 's' {
@@ -275,9 +273,9 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
                 ensemble.observers,
                 setup.plan.session_timeout_ms
             )
-        })
+        }).map_err(Error::from)
     }
 }
 
 /// Runs a test with its setup and its code.
-type Act<'a> = dyn Fn(&Setup, Code<'_>, &Reporter) -> Result<(), String> + 'a;
+type Act<'a> = dyn Fn(&Setup, Code<'_>, &Reporter) -> Result<(), Error> + 'a;

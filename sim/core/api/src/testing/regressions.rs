@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use zabsim_driver::Derivable;
 use zabsim_driver::cargo::{Case, Record, TestCall};
 use zabsim_types::visible::shown;
+use zabsim_types::{Error, error};
 
 /// Whether some call has selected each regression of a test, by its file.
 #[derive(Default)]
@@ -35,20 +36,20 @@ impl Drop for Uses {
 }
 
 /// Returns the file and the case of each regression that `call` must run.
-pub(super) fn select(call: &TestCall, test: &Case) -> Result<Vec<(PathBuf, Case)>, String> {
+pub(super) fn select(call: &TestCall, test: &Case) -> Result<Vec<(PathBuf, Case)>, Error> {
     let mut selected = Vec::new();
     for (file, record) in store::regressions(call)? {
         let file = store::relative_to_working_dir(&file);
         let name = file.display().to_string();
         let case = fit(record, call, test)
-            .map_err(|it| format!("{name} does not fit the test: {it}\nhint: edit or delete it"))?;
+            .map_err(|it| error!("{name} does not fit the test: {it}").hint("edit or delete it"))?;
         USES.with_borrow_mut(|uses| *uses.0.entry(name).or_default() |= case.is_some());
         selected.extend(case.map(|it| (file, it)));
     }
     Ok(selected)
 }
 
-fn fit(record: Record, call: &TestCall, test: &Case) -> Result<Option<Case>, String> {
+fn fit(record: Record, call: &TestCall, test: &Case) -> Result<Option<Case>, Error> {
     let mut script = record.script;
     if (record.test.location, &record.test.input) != (call.location, &call.input) {
         return Ok(None);

@@ -15,10 +15,10 @@ use zabsim_engine::run::RunOutcome;
 use zabsim_engine::spec::ProgramOutline;
 use zabsim_engine::spec::seed::{parse_seed, short_seed};
 use zabsim_types::behavior::title;
-use zabsim_types::counted;
 use zabsim_types::run::Verdict;
 use zabsim_types::text::by_name;
 use zabsim_types::visible::shown;
+use zabsim_types::{Error, counted};
 
 /// Reports the runs of one call.
 pub(super) struct Reporter {
@@ -201,7 +201,7 @@ impl Reporter {
     }
 
     /// Warns about the parts of a passing test that no run has exercised.
-    pub(super) fn report_exercise(&self, exercise: &Exercise) -> Result<(), String> {
+    pub(super) fn report_exercise(&self, exercise: &Exercise) -> Result<(), Error> {
         exercise.require_names()?;
         for warning in exercise.warnings() {
             self.warn_once(&format!("warning: {}", shown(&warning)));

@@ -12,6 +12,7 @@ use zabsim_driver::cargo::{
     Case, Code, REQUEST_FILE, RESPONSE_FILE, Record, Request, Task, TestCall,
 };
 use zabsim_driver::{Derivable, Options};
+use zabsim_types::{Error, error};
 
 /// Returns the record of the request in `directory`, or `None` if it is unreadable.
 #[cfg(feature = "proptest")]
@@ -26,8 +27,8 @@ pub(super) fn respond(
     test: &Case,
     code: Code<'_>,
     options: Options,
-) -> Result<(), String> {
-    let failed = |error| format!("{}: {error}", directory.display());
+) -> Result<(), Error> {
+    let failed = |error| error!("{}: {error}", directory.display());
     let send = |response: Value| {
         fs::write(directory.join(RESPONSE_FILE), response.to_string()).map_err(failed)
     };
@@ -58,7 +59,7 @@ pub(super) fn respond(
         send(json!({ "error": error }))?;
         let mut response = case_of(&request.record, test)
             .and_then(|case| request.perform(&case, code, options.threads))
-            .unwrap_or_else(|it| json!({ "error": it }));
+            .unwrap_or_else(|error| json!({ "error": error.to_string() }));
         if request.task == Task::Describe {
             response["strict"] = options.is_strict.into();
             send(response)?;
@@ -70,12 +71,12 @@ pub(super) fn respond(
     resume_unwind(Box::new("the zabsim command ended this call".to_string()))
 }
 
-fn case_of(record: &Record, test: &Case) -> Result<Case, String> {
+fn case_of(record: &Record, test: &Case) -> Result<Case, Error> {
     let case = match (&record.aimed, record.script.seed) {
         (Some(text), Some(seed)) if test.with_processes().is_aimed() => {
             branch::follow(test, &record.test, text, Path::new("")).map(|it| it.generate(seed))
         }
         _ => test.with_script(&record.script),
     };
-    case.map_err(|it| format!("the faults no longer fit the test: {it}"))
+    case.map_err(|it| error!("the faults no longer fit the test: {it}"))
 }

@@ -12,8 +12,8 @@ use zabsim_driver::{
     Derivable, Event, Options, Reason, RunResult, SEED_VARIABLE, Selection, SetOutcome, Subject,
     Summary, Variables, cores, outputs,
 };
-use zabsim_types::counted;
 use zabsim_types::visible::shown;
+use zabsim_types::{Error, counted, error};
 
 /// A test and the user's choices.
 pub struct Session<'a> {
@@ -49,10 +49,10 @@ pub fn or_fail<T>(result: Result<T, impl std::fmt::Display>) -> T {
 }
 
 /// Returns `test` with the faults of `script`, if there is one.
-pub(super) fn scripted(test: &Case, script: Option<&Script>) -> Result<Case, String> {
+pub(super) fn scripted(test: &Case, script: Option<&Script>) -> Result<Case, Error> {
     script
         .map_or(Ok(test.clone()), |it| test.with_script(it))
-        .map_err(|it| format!("invalid script: {it}"))
+        .map_err(|it| error!("invalid script: {it}"))
 }
 
 impl Session<'_> {
@@ -87,7 +87,7 @@ impl Session<'_> {
         &self,
         reporter: &Reporter,
         declared: &mut dyn Iterator<Item = u64>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         if let Some(directory) = std::env::var_os(REQUEST_VARIABLE) {
             return requests::respond(
                 directory.as_ref(),
@@ -104,7 +104,7 @@ impl Session<'_> {
         let branch = env_var(branch::VARIABLE);
         if let Some(text) = &branch {
             test = self.on_branch(reporter, &test, text).map_err(|it| {
-                it + "\nhint: copy the whole command that the failure printed, or paste its script"
+                it.hint("copy the whole command that the failure printed, or paste its script")
             })?;
         }
         let first = self.script.and_then(|it| it.seed);
@@ -145,19 +145,19 @@ impl Session<'_> {
         summary.account.summary().inspect(|it| reporter.print(it));
         match &summary.conclusion.errors[..] {
             [] => Ok(()),
-            errors => Err(shown(&errors.join("\n")).to_string()),
+            errors => Err(shown(&errors.join("\n")).to_string().into()),
         }
     }
 
-    fn on_branch(&self, reporter: &Reporter, test: &Case, text: &str) -> Result<Case, String> {
+    fn on_branch(&self, reporter: &Reporter, test: &Case, text: &str) -> Result<Case, Error> {
         let variable = branch::VARIABLE;
         let seed = self
             .variables
             .seed
-            .ok_or(format!("{variable} requires {SEED_VARIABLE}"))?;
+            .ok_or(error!("{variable} requires {SEED_VARIABLE}"))?;
         let saved = reporter.address(seed, None).directory.unwrap_or_default();
         let case = branch::follow(test, &reporter.test, text, &saved)
-            .map_err(|it| format!("invalid {variable}: {it}"))?;
+            .map_err(|it| error!("invalid {variable}: {it}"))?;
         for target in case.goals.iter().map(|it| &it.target) {
             if !case
                 .programs()
@@ -172,11 +172,11 @@ impl Session<'_> {
         Ok(case)
     }
 
-    pub(super) fn run_regressions(&self, reporter: &Reporter) -> Result<(), String> {
+    pub(super) fn run_regressions(&self, reporter: &Reporter) -> Result<(), Error> {
         for (file, case) in regressions::select(&reporter.test, &self.test)? {
             let selection = Selection::chosen(case.seed..=case.seed);
             let result = self.run_set(reporter, &case, &selection, Source::Regression(&file));
-            result.map_err(|it| format!("the regression {} fails\n{it}", file.display()))?;
+            result.map_err(|it| error!("the regression {} fails\n{it}", file.display()))?;
         }
         Ok(())
     }
@@ -188,7 +188,7 @@ impl Session<'_> {
         test: &Case,
         selection: &Selection,
         source: Source<'_>,
-    ) -> Result<Summary, String> {
+    ) -> Result<Summary, Error> {
         let is_regression = matches!(source, Source::Regression(_));
         let guide_seed = selection
             .seeds
@@ -266,8 +266,8 @@ impl Session<'_> {
             return Ok(summary);
         };
         match self.variables.is_search() {
-            true => Err(format!("{}\n\n{message}", list_failures(&summary, &lines))),
-            false => Err(message),
+            true => Err(error!("{}\n\n{message}", list_failures(&summary, &lines))),
+            false => Err(message.into()),
         }
     }
 

@@ -11,6 +11,7 @@ use zabsim_engine::run::RunOutcome;
 use zabsim_guarantees::history_file;
 use zabsim_types::behavior::Location;
 use zabsim_types::run::RunReport;
+use zabsim_types::{Error, error};
 
 /// The file of a saved run with what `ZABSIM_VERIFY` needs besides the report and the history.
 pub(super) const TEST_FILE: &str = "test.json";
@@ -45,24 +46,24 @@ pub(super) fn directory(test: &TestCall, run: &str) -> Option<PathBuf> {
     Some(target.join("zabsim").join(format!("{prefix}{name}-{run}")))
 }
 
-pub(super) fn read_record(file: &Path) -> Result<Record, String> {
-    let text = fs::read_to_string(file).map_err(|it| it.to_string());
+pub(super) fn read_record(file: &Path) -> Result<Record, Error> {
+    let text = fs::read_to_string(file).map_err(|error| error!("{error}"));
     text.and_then(|it| Record::parse(&it))
-        .map_err(|it| format!("{}: {it}", file.display()))
+        .map_err(|it| error!("{}: {it}", file.display()))
 }
 
 /// Returns the adopted regressions of the test's function, in the order of their files.
-pub(super) fn regressions(test: &TestCall) -> Result<Vec<(PathBuf, Record)>, String> {
+pub(super) fn regressions(test: &TestCall) -> Result<Vec<(PathBuf, Record)>, Error> {
     let directory = Path::new(&env_var("CARGO_MANIFEST_DIR").unwrap_or_default()).join(REGRESSIONS);
     let entries = match fs::read_dir(&directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        entries => entries.map_err(|it| format!("{}: {it}", directory.display()))?,
+        entries => entries.map_err(|it| error!("{}: {it}", directory.display()))?,
     };
     let mut found = Vec::<(PathBuf, Record)>::new();
     for file in entries.flatten().map(|it| it.path()) {
         if file.extension().is_some_and(|it| it == "toml") {
             let record = read_record(&file)
-                .map_err(|it| it + "\nhint: restore or delete this regression")?;
+                .map_err(|error| error.hint("restore or delete this regression"))?;
             if record.test.has_same_test(test) {
                 found.insert(found.partition_point(|it| it.0 < file), (file, record));
             }
@@ -180,7 +181,7 @@ fn save_file(
         file.flush()
     };
     outputs::write_with(&location.join(name), Kind::Part, |temporary| {
-        create(temporary).map_err(|error| error.to_string())
+        create(temporary).map_err(|error| error!("{error}"))
     })
     .map_err(io::Error::other)
 }

@@ -12,9 +12,9 @@ use zabsim_engine::spec::Aim;
 use zabsim_engine::spec::seed::short_seed;
 use zabsim_engine::verification::{DEFAULT_RUNS, ObservedRun, situation_of_failure};
 use zabsim_guarantees::history_file;
-use zabsim_types::HistoryEvent;
 use zabsim_types::run::{RunReport, Verdict};
 use zabsim_types::visible::shown;
+use zabsim_types::{HistoryEvent, error};
 
 /// A failed run that the test has saved.
 struct SavedFailure {
@@ -56,20 +56,22 @@ pub(super) fn verify(
     seed: u64,
     test: &Case,
     code: Code<'_>,
-) -> Result<(), String> {
+) -> Result<(), zabsim_types::Error> {
     let (address, call) = (reporter.address(seed, None), &reporter.test);
     let Some(directory) = &address.directory else {
-        return Err(format!(
+        return Err(error!(
             "{VERIFY_VARIABLE}: only tests in Cargo's target directory save their failures"
         ));
     };
     let saved = SavedFailure::read(directory).map_err(|error| {
-        format!(
-            "{VERIFY_VARIABLE}: cannot read the failure in {}: {error}\n\
-             hint: run this test without the fix and with ZABSIM_SEED={}, which saves it",
-            directory.display(),
-            short_seed(seed)
+        error!(
+            "{VERIFY_VARIABLE}: cannot read the failure in {}: {error}",
+            directory.display()
         )
+        .hint(format!(
+            "run this test without the fix and with ZABSIM_SEED={}, which saves it",
+            short_seed(seed)
+        ))
     })?;
     // After a fix, proptest makes other calls, so each input at the same location is verified.
     let is_selected = match read_record(&directory.join(SCRIPT_FILE)) {
@@ -82,7 +84,7 @@ pub(super) fn verify(
     }
     let case = match &saved.branch {
         Some(text) => &branch::follow(test, call, text, directory)
-            .map_err(|it| format!("invalid saved branch: {it}"))?,
+            .map_err(|it| error!("invalid saved branch: {it}"))?,
         None => test,
     };
     let case = case
@@ -97,9 +99,10 @@ pub(super) fn verify(
         history: &saved.history,
     };
     if let Some(label) = run.missing_fault() {
-        return Err(format!(
-            "{VERIFY_VARIABLE}: the test no longer has the fault {label:?}\nhint: restore its faults"
-        ));
+        return Err(
+            error!("{VERIFY_VARIABLE}: the test no longer has the fault {label:?}")
+                .hint("restore its faults"),
+        );
     }
     let effort = Effort {
         runs: DEFAULT_RUNS.get(),
@@ -124,14 +127,14 @@ pub(super) fn verify(
             ..address
         };
         let (case, outcome) = &failed.details;
-        return Err(format!(
+        return Err(error!(
             "{summary}a variation with {}",
             reporter.failure(case, outcome, address, None).full
         ));
     }
     if result.verdict() != Verdict::Pass {
-        return Err(summary
-            + "hint: if the fix removed that situation, test the new code with ZABSIM_FOR=10m");
+        return Err(error!("{}", summary.trim_end())
+            .hint("if the fix removed that situation, test the new code with ZABSIM_FOR=10m"));
     }
     reporter.warn(&format!(
         "seed {}\n{}",

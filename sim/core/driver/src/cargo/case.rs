@@ -15,6 +15,7 @@ use zabsim_engine::spec::{
     aims_faults,
 };
 use zabsim_engine::verification::{ObservedRun, Variation};
+use zabsim_types::{Error, error};
 
 /// Executes a run once, on any thread. The flag asks for a recording.
 pub type Execution<'a> = Box<dyn FnOnce(Option<Capture>, bool) -> RunOutcome + Send + 'a>;
@@ -112,7 +113,7 @@ impl Case {
     }
 
     /// Returns the test's case for `script`, or the reason why the script does not fit the test.
-    pub fn with_script(&self, script: &Script) -> Result<Case, String> {
+    pub fn with_script(&self, script: &Script) -> Result<Case, Error> {
         let mut case = self.with_aims(&[]);
         case.seed = script.seed.unwrap_or(self.seed);
         let plan = &mut case.plan;
@@ -223,13 +224,13 @@ impl Case {
             .collect()
     }
 
-    pub(super) fn validate(&self) -> Result<(), String> {
+    pub(super) fn validate(&self) -> Result<(), Error> {
         // The names of a closure's processes are known only after a run.
         if let Some(programs) = self.test_programs() {
             for fault in &self.plan.faults {
                 programs
                     .validate_fault(fault)
-                    .map_err(|error| format!("fault `{}`: {error}", fault.label))?;
+                    .map_err(|error| error!("fault `{}`: {error}", fault.label))?;
             }
         }
         validate(&self.variation().plan)

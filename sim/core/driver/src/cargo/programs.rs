@@ -4,6 +4,7 @@ use crate::result::RunResult;
 use serde_json::Value;
 use zabsim_engine::run::RunOutcome;
 use zabsim_engine::spec::{Fault, Plan, ProgramOutline};
+use zabsim_types::Error;
 
 /// The unmodified programs of a test. A test whose code is a closure has none.
 pub trait TestPrograms: Send + Sync {
@@ -11,7 +12,7 @@ pub trait TestPrograms: Send + Sync {
     fn outlines(&self) -> Vec<ProgramOutline>;
 
     /// Checks that the hosts which `fault` names exist, and are not protected from it.
-    fn validate_fault(&self, fault: &Fault) -> Result<(), String>;
+    fn validate_fault(&self, fault: &Fault) -> Result<(), Error>;
 
     /// Sets the warnings and the account in the `result` of a run.
     fn assess(&self, run: ProgramsRun<'_>, result: &mut RunResult);
@@ -20,7 +21,7 @@ pub trait TestPrograms: Send + Sync {
     fn has_met_declared_goals(&self, run: ProgramsRun<'_>) -> bool;
 
     /// Returns the programs' settings and resolved commands, for the `zabsim` command.
-    fn describe(&self) -> Result<Value, String>;
+    fn describe(&self) -> Result<Value, Error>;
 
     /// Returns the name of the file in which a saved run has the activity of its hosts.
     fn activity_file(&self) -> &'static str;

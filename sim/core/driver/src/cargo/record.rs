@@ -12,6 +12,7 @@ use zabsim_types::cause::Cause;
 use zabsim_types::redaction::is_same_text;
 use zabsim_types::symptom::essential;
 use zabsim_types::text::quoted;
+use zabsim_types::{Error, error};
 
 /// The record of a saved run.
 pub const SCRIPT_FILE: &str = "script.toml";
@@ -102,14 +103,16 @@ impl Record {
     }
 
     /// Parses the text that `Display` writes.
-    pub fn parse(text: &str) -> Result<Record, String> {
+    pub fn parse(text: &str) -> Result<Record, Error> {
         read_script(text, Record::read)
     }
 
     fn read(top: Table<'_>) -> Result<Record, FormatError> {
         let table = top.require("test")?.table("[test]")?;
         if count(&table.require("schema")?)? != SCHEMA {
-            return Err(table.error("another version of zabsim wrote it\nhint: upgrade zabsim"));
+            return Err(
+                table.error(error!("another version of zabsim wrote it").hint("upgrade zabsim"))
+            );
         }
         let situation = table.require("situation")?;
         let record = Record {
@@ -214,7 +217,10 @@ mod tests {
         let mut record = record();
         record.test.profile = "--config=x".into();
         let error = Record::parse(&record.to_string()).err().expect("an error");
-        assert!(error.contains("invalid name \"--config=x\""), "{error}");
+        assert!(
+            error.to_string().contains("invalid name \"--config=x\""),
+            "{error}"
+        );
     }
 
     #[test]

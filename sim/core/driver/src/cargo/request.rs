@@ -22,6 +22,7 @@ use zabsim_engine::spec::settings::SETTINGS;
 use zabsim_types::cause::Cause;
 use zabsim_types::run::{Verdict, Violation};
 use zabsim_types::text::by_name;
+use zabsim_types::{Error, error};
 
 /// The environment variable with the directory of a request.
 pub const REQUEST_VARIABLE: &str = "ZABSIM_REQUEST";
@@ -140,7 +141,7 @@ impl Request {
     }
 
     /// Performs the task for the record's `case`. The test's declared seeds use `threads` threads.
-    pub fn perform(&self, case: &Case, code: Code<'_>, threads: usize) -> Result<Value, String> {
+    pub fn perform(&self, case: &Case, code: Code<'_>, threads: usize) -> Result<Value, Error> {
         match self.task {
             Task::Count => Ok(Value::Null),
             Task::Run => self.run(case, code),
@@ -150,7 +151,7 @@ impl Request {
         }
     }
 
-    fn run(&self, case: &Case, code: Code<'_>) -> Result<Value, String> {
+    fn run(&self, case: &Case, code: Code<'_>) -> Result<Value, Error> {
         let hosts = fs::read_to_string(&self.file).ok();
         let outcome = code(case.variation())(
             hosts.as_ref().map(|_| Capture::default().host_activity()),
@@ -158,7 +159,7 @@ impl Request {
         );
         let report = &outcome.report;
         if let Some(problem) = report.machine_problem() {
-            return Err(crate::error::Error::Machine(problem.into()).to_string());
+            return Err(crate::SetError::Machine(problem.into()).into());
         }
         let changes =
             hosts.and_then(|saved| case.test_programs()?.compare_activity(&saved, &outcome));
@@ -175,12 +176,13 @@ impl Request {
         }))
     }
 
-    fn shrink(&self, case: &Case, code: Code<'_>, threads: usize) -> Result<Value, String> {
+    fn shrink(&self, case: &Case, code: Code<'_>, threads: usize) -> Result<Value, Error> {
         let failure = case
             .failure(&code(case.variation())(None, false))
             .filter(|it| self.record.describes(it));
         let failure = failure.ok_or(
-            "cannot reproduce the saved failure\nhint: shrink it with the code that saved it",
+            error!("cannot reproduce the saved failure")
+                .hint("shrink it with the code that saved it"),
         )?;
         let limits = Limits {
             runs: self.runs,
@@ -235,7 +237,7 @@ fn in_words(violation: &Violation) -> String {
 pub struct Description(pub Value);
 
 impl Description {
-    fn of(case: &Case) -> Result<Description, String> {
+    fn of(case: &Case) -> Result<Description, Error> {
         let (mut plan, mut script) = (case.variation().plan, case.script());
         script.faults.clone_from(&plan.faults);
         let (mut defaults, mut settings) = (Plan::for_test(plan.ensemble.voters), String::new());
@@ -264,8 +266,8 @@ impl Description {
     }
 
     /// Returns the plan. The command reads the programs itself, so that tests compile no code for it.
-    pub fn plan(&self) -> Result<Plan, String> {
-        let count = |key| u8::deserialize(&self.0[key]).map_err(|error| format!("{key}: {error}"));
+    pub fn plan(&self) -> Result<Plan, Error> {
+        let count = |key| u8::deserialize(&self.0[key]).map_err(|error| error!("{key}: {error}"));
         let text = |key| self.0[key].as_str().unwrap_or_default();
         let mut plan = Plan::for_test(count("voters")?);
         plan.ensemble.observers = count("observers")?;

@@ -2,7 +2,7 @@
 
 use super::case::{Case, Code};
 use super::guide;
-use crate::error::Error;
+use crate::SetError;
 use crate::pool::Job;
 use crate::result::RunResult;
 use crate::seeds::Selection;
@@ -56,7 +56,7 @@ impl<'a> Runs<'a> {
         selection: &Selection,
         options: Options,
         report: &mut dyn FnMut(Event<'_, Run>),
-    ) -> Result<Summary, Error> {
+    ) -> Result<Summary, SetError> {
         run_set(self, selection, options, &mut |mut event| {
             match &mut event {
                 Event::Run(result, run) => self.learn(result, run),

@@ -5,8 +5,8 @@ use crate::syntax::{action, fault, trigger};
 use std::fmt;
 use zabsim_engine::spec::seed::short_seed;
 use zabsim_engine::spec::{BranchPoint, Fault};
-use zabsim_types::implies_generated;
 use zabsim_types::text::{duration, quoted};
+use zabsim_types::{Error, implies_generated};
 
 /// The faults of a run, and the seeds that reproduce it.
 #[derive(Clone, PartialEq, Debug)]
@@ -23,7 +23,7 @@ pub struct Script {
 
 impl Script {
     /// Parses a script. Also accepts the text of a record.
-    pub fn parse(text: &str) -> Result<Script, String> {
+    pub fn parse(text: &str) -> Result<Script, Error> {
         read_script(text, Script::read)
     }
 

@@ -5,6 +5,7 @@ use super::exists;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
+use zabsim_types::{Error, error};
 
 /// The number of characters that a temporary name takes from the final name.
 const NAME_CHARS_MAX: usize = 40;
@@ -26,24 +27,25 @@ pub fn temporary_path(file: &Path) -> PathBuf {
 /// path it is given. On failure, `file` is unchanged and the error names it.
 pub fn replace_atomically(
     file: &Path,
-    create: impl FnOnce(&Path) -> Result<(), String>,
-) -> Result<(), String> {
+    create: impl FnOnce(&Path) -> Result<(), Error>,
+) -> Result<(), Error> {
     if file.file_name().is_none() {
-        return Err(format!(
-            "invalid file name: {}\nhint: specify a file, not a directory",
-            file.display()
-        ));
+        return Err(
+            error!("invalid file name: {}", file.display()).hint("specify a file, not a directory")
+        );
     }
     let temporary = temporary_path(file);
     let written = create(&temporary).and_then(|()| {
         File::open(&temporary)
             .and_then(|new| new.sync_all())
             .and_then(|()| fs::rename(&temporary, file))
-            .map_err(|error| error.to_string())
+            .map_err(|error| error!("{error}"))
     });
-    written.map_err(|reason| {
-        // The partial file is useless, and may be what filled the disk.
-        let _ = fs::remove_file(&temporary);
-        format!("cannot write {}: {reason}", file.display())
-    })
+    written
+        .map_err(|reason| {
+            // The partial file is useless, and may be what filled the disk.
+            let _ = fs::remove_file(&temporary);
+            format!("cannot write {}: {reason}", file.display())
+        })
+        .map_err(Error::from)
 }

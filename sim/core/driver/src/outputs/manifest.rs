@@ -11,7 +11,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::Xxh3;
-use zabsim_types::write_error;
+use zabsim_types::{Error, write_error};
 
 /// The name of a directory's manifest.
 pub const MANIFEST: &str = ".zabsim-files";
@@ -123,7 +123,7 @@ impl Manifest {
 }
 
 /// Lists `file` in the manifest of its directory, with the contents that the file `source` has.
-pub(super) fn add(file: &Path, source: &Path) -> Result<(), String> {
+pub(super) fn add(file: &Path, source: &Path) -> Result<(), Error> {
     let append = || {
         let name = file.file_name().unwrap_or_default().display();
         let mut text = format!("{} {name}\n", hash(source)?);
@@ -137,7 +137,9 @@ pub(super) fn add(file: &Path, source: &Path) -> Result<(), String> {
         })?;
         manifest.sync_data()
     };
-    append().map_err(|error| write_error::describe(&error))
+    append()
+        .map_err(|error| write_error::describe(&error))
+        .map_err(Error::from)
 }
 
 fn hash(file: &Path) -> io::Result<String> {

@@ -17,7 +17,7 @@ pub use signatures::Kind;
 use manifest::Manifest;
 use std::fs;
 use std::path::{Path, PathBuf};
-use zabsim_types::write_error;
+use zabsim_types::{Error, error, write_error};
 
 /// Fails unless `file` is missing, or is an output of this kind that zabsim may replace.
 pub fn require_replaceable(file: &Path, kind: Kind) -> Result<(), Refusal> {
@@ -26,13 +26,11 @@ pub fn require_replaceable(file: &Path, kind: Kind) -> Result<(), Refusal> {
 
 /// Like [`require_replaceable`], for a file that only `--force` replaces. `alternative` completes
 /// the hint "choose another".
-pub fn require_new(file: &Path, kind: Kind, force: bool, alternative: &str) -> Result<(), String> {
+pub fn require_new(file: &Path, kind: Kind, force: bool, alternative: &str) -> Result<(), Error> {
     require_replaceable(file, kind)?;
     match exists(file) && !force {
-        true => Err(format!(
-            "{} already exists\nhint: choose another {alternative}, or pass --force",
-            file.display()
-        )),
+        true => Err(error!("{} already exists", file.display())
+            .hint(format!("choose another {alternative}, or pass --force"))),
         false => Ok(()),
     }
 }
@@ -49,7 +47,7 @@ pub fn exists(path: &Path) -> bool {
 }
 
 /// Writes `file` atomically, unless [`require_replaceable`] refuses that.
-pub fn write(file: &Path, kind: Kind, contents: impl AsRef<[u8]>) -> Result<(), String> {
+pub fn write(file: &Path, kind: Kind, contents: impl AsRef<[u8]>) -> Result<(), Error> {
     write_with(file, kind, |temporary| fill(temporary, contents.as_ref()))
 }
 
@@ -57,8 +55,8 @@ pub fn write(file: &Path, kind: Kind, contents: impl AsRef<[u8]>) -> Result<(), 
 pub fn write_with(
     file: &Path,
     kind: Kind,
-    create: impl FnOnce(&Path) -> Result<(), String>,
-) -> Result<(), String> {
+    create: impl FnOnce(&Path) -> Result<(), Error>,
+) -> Result<(), Error> {
     require_replaceable(file, kind)?;
     replace_atomically(file, |temporary| {
         create(temporary)?;
@@ -72,7 +70,7 @@ pub fn write_with(
 
 /// Writes `file` atomically if it does not [exist](exists). Suits a file whose name is a hash of
 /// its contents.
-pub fn write_if_missing(file: &Path, contents: impl AsRef<[u8]>) -> Result<(), String> {
+pub fn write_if_missing(file: &Path, contents: impl AsRef<[u8]>) -> Result<(), Error> {
     match exists(file) {
         true => Ok(()),
         false => replace_atomically(file, |temporary| fill(temporary, contents.as_ref())),
@@ -80,7 +78,7 @@ pub fn write_if_missing(file: &Path, contents: impl AsRef<[u8]>) -> Result<(), S
 }
 
 /// Marks a [`Kind::Part`] that the caller has just written.
-pub fn mark(file: &Path) -> Result<(), String> {
+pub fn mark(file: &Path) -> Result<(), Error> {
     manifest::add(file, file)
 }
 
@@ -138,8 +136,10 @@ fn decide_tree(directory: &Path, inherited: Option<&Manifest>) -> Vec<Result<Pat
     decisions
 }
 
-fn fill(file: &Path, contents: &[u8]) -> Result<(), String> {
-    fs::write(file, contents).map_err(|error| write_error::describe(&error))
+fn fill(file: &Path, contents: &[u8]) -> Result<(), Error> {
+    fs::write(file, contents)
+        .map_err(|error| write_error::describe(&error))
+        .map_err(Error::from)
 }
 
 fn parent(file: &Path) -> &Path {

@@ -4,8 +4,8 @@ use super::manifest::{Listing, Manifest};
 use super::parent;
 use super::signatures::{self, Kind, read_head};
 use serde::Deserialize;
-use std::fmt;
 use std::path::{Path, PathBuf};
+use zabsim_types::{Error, error};
 
 /// The maximum size of a `run.json`.
 const RUN_BYTES_MAX: u64 = 256 << 20;
@@ -13,8 +13,8 @@ const RUN_BYTES_MAX: u64 = 256 << 20;
 /// The length of the start of `inputs.jsonl` that has the session timeouts.
 const SETTINGS_BYTES_MAX: u64 = 1 << 10;
 
-/// The reason why zabsim keeps a file. `Display` prints an error with a hint.
-#[derive(Debug)]
+/// The reason why zabsim keeps a file.
+#[derive(Clone, Debug)]
 pub struct Refusal {
     /// The file or directory that is in the way.
     pub path: PathBuf,
@@ -58,13 +58,19 @@ impl Refusal {
     }
 }
 
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let hint = match self.obstacle {
+impl std::fmt::Display for Refusal {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        Error::from(self.clone()).fmt(out)
+    }
+}
+
+impl From<Refusal> for Error {
+    fn from(refusal: Refusal) -> Error {
+        let hint = match refusal.obstacle {
             Obstacle::Device => "write the output to a regular file",
             _ => "move or delete it, or write the output elsewhere",
         };
-        write!(f, "{} {}\nhint: {hint}", self.path.display(), self.reason())
+        error!("{} {}", refusal.path.display(), refusal.reason()).hint(hint)
     }
 }
 

@@ -55,7 +55,7 @@ fn run(
     script: &'static str,
     keeps_going: bool,
     limit: Option<Duration>,
-) -> Result<(Summary, Reported), Error> {
+) -> Result<(Summary, Reported), SetError> {
     let selection = Selection {
         seeds: (0..script.len() as u64).collect(),
         deadline: Deadline::after(limit),
@@ -106,8 +106,8 @@ fn a_test_is_skipped_only_if_every_run_is() {
 
 #[test]
 fn a_set_never_passes_without_a_verdict() {
-    assert_eq!(run("", false, None).err(), Some(Error::NoSeeds));
-    assert!(matches!(run(".!.", true, None), Err(Error::Machine(_))));
+    assert_eq!(run("", false, None).err(), Some(SetError::NoSeeds));
+    assert!(matches!(run(".!.", true, None), Err(SetError::Machine(_))));
     let (late, _) = run("ab", true, Some(Duration::ZERO)).expect("a result");
     assert_eq!((late.outcome, late.runs), (SetOutcome::Failed, 1));
 }

@@ -2,13 +2,14 @@
 
 use super::reader::{FormatError, Table, Value, read_script};
 use zabsim_types::circumstances::Acceptance;
+use zabsim_types::{Error, error};
 
 /// Reads the entries of the scenario `top`.
 pub fn read(top: &Table<'_>) -> Result<Vec<Acceptance>, FormatError> {
     match top.get("accept") {
         Some(entries) if !top.has("program") => Err(entries.error(
-            "[[accept]] applies only to programs\n\
-             hint: for built-in clients, set `verdict` in [expect]",
+            error!("[[accept]] applies only to programs")
+                .hint("for built-in clients, set `verdict` in [expect]"),
         )),
         Some(entries) => entries.one_or_more(read_entry),
         None => Ok(Vec::new()),
@@ -16,7 +17,7 @@ pub fn read(top: &Table<'_>) -> Result<Vec<Acceptance>, FormatError> {
 }
 
 /// Parses the TOML of a Cargo test, which has only `[[accept]]` tables.
-pub fn parse_accepted(text: &str) -> Result<Vec<Acceptance>, String> {
+pub fn parse_accepted(text: &str) -> Result<Vec<Acceptance>, Error> {
     read_script(text.trim_start_matches('\u{feff}'), |top| {
         let entries = top.list("accept", read_entry)?;
         top.finish().map(|()| entries)

@@ -6,6 +6,7 @@ use super::reader::{FormatError, Table, Value};
 use zabsim_engine::spec::action_table::Presence;
 use zabsim_engine::spec::fields::Field;
 use zabsim_engine::spec::{Action, ProgramFault};
+use zabsim_types::error;
 
 /// The keys that name an action.
 pub const ACTIONS: &[&str] = Action::KEYS;
@@ -55,10 +56,12 @@ fn default_action(name: &str, value: &Value<'_>) -> Result<Action, FormatError> 
         return Ok(program_action);
     }
     match is_for_programs_only {
-        true => Err(value.error(format!(
-            "`{name}` applies only to programs\nhint: specify them by their names, as in \
+        true => Err(
+            value.error(error!("`{name}` applies only to programs").hint(format!(
+                "specify them by their names, as in \
              {name} = [\"worker-1\"]"
-        ))),
+            ))),
+        ),
         false => Ok(action),
     }
 }

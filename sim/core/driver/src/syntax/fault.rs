@@ -3,6 +3,7 @@
 use super::reader::{FormatError, Table, Value};
 use super::{action, trigger};
 use zabsim_engine::spec::{BranchPoint, Fault};
+use zabsim_types::error;
 
 /// Reads a fault, which gets `default_label` if it has no label. The caller finishes the table.
 pub fn read(table: &Table<'_>, default_label: String) -> Result<Fault, FormatError> {
@@ -23,8 +24,8 @@ pub fn read_branches(top: &Table<'_>, count_max: usize) -> Result<Vec<BranchPoin
         let point = BranchPoint::new(at.duration_us()?, table.require("parent_seed")?.seed()?);
         if (points.last()).is_some_and(|previous| previous.at_us >= point.at_us) {
             return Err(at.error(
-                "this branch point is not later than the previous one\n\
-                 hint: list branch points in order of time",
+                error!("this branch point is not later than the previous one")
+                    .hint("list branch points in order of time"),
             ));
         }
         if points.len() == count_max {

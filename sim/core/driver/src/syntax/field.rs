@@ -5,6 +5,7 @@ use super::target;
 use zabsim_engine::spec::fields::Field;
 use zabsim_engine::spec::settings::Setting;
 use zabsim_engine::spec::{Plan, Target, Unsynced};
+use zabsim_types::error;
 use zabsim_types::text::{duration as duration_text, quoted};
 
 /// The keywords of a crash's `unsynced` key, which selects what happens to unsynced writes. If a
@@ -69,7 +70,8 @@ fn read_groups(value: &Value<'_>) -> Result<Vec<Vec<Target>>, FormatError> {
         .collect::<Result<_, _>>()?;
     match groups.len() {
         0 | 1 => Err(value.error(
-            "a partition needs at least two groups\nhint: for example, [[\"leader\"], [\"rest\"]]",
+            error!("a partition needs at least two groups")
+                .hint("for example, [[\"leader\"], [\"rest\"]]"),
         )),
         _ if groups.iter().any(Vec::is_empty) => Err(value.error("a partition group is empty")),
         _ => Ok(groups),
@@ -82,9 +84,9 @@ fn read_clients(value: &Value<'_>) -> Result<Vec<u32>, FormatError> {
     if value.is_str() {
         return match value.str()? {
             "any" => Ok(Vec::new()),
-            other => Err(value.error(format!(
-                "invalid client \"{other}\"\nhint: use \"any\" or a list of client numbers, \
-                 such as [1, 3]"
+            other => Err(value.error(error!("invalid client \"{other}\"").hint(
+                "use \"any\" or a list of client numbers, \
+                 such as [1, 3]",
             ))),
         };
     }

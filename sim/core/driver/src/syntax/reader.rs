@@ -13,6 +13,7 @@ use toml::de::{DeTable, DeValue};
 use zabsim_engine::spec::Date;
 use zabsim_engine::spec::seed::parse_seed;
 use zabsim_types::text::{duration as duration_text, parse_duration};
+use zabsim_types::{Error, error};
 
 /// An error in a scenario file, with its location.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -22,15 +23,18 @@ pub struct FormatError {
     /// The 1-based line number, or 0 if the error concerns no particular line.
     pub line: usize,
     /// A description of the problem and, where applicable, the allowed values.
-    pub message: String,
+    pub message: Error,
+}
+
+impl From<FormatError> for Error {
+    fn from(error: FormatError) -> Error {
+        error.message.at_line(&error.file, error.line as u64)
+    }
 }
 
 impl fmt::Display for FormatError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.line {
-            0 => write!(f, "{}: {}", self.file, self.message),
-            line => write!(f, "{}:{line}: {}", self.file, self.message),
-        }
+        Error::from(self.clone()).fmt(f)
     }
 }
 
@@ -41,7 +45,7 @@ impl std::error::Error for FormatError {}
 pub(crate) fn read_script<T>(
     text: &str,
     read: impl FnOnce(Table<'_>) -> Result<T, FormatError>,
-) -> Result<T, String> {
+) -> Result<T, Error> {
     let source = Source {
         is_script: true,
         ..Source::new("", text)
@@ -49,7 +53,7 @@ pub(crate) fn read_script<T>(
     let document = source.parse(text);
     document
         .and_then(|document| read(Table::new(&source, &document, 0..0, "the text")))
-        .map_err(|error| format!("line {}: {}", error.line, error.message))
+        .map_err(|error| error.message.within(format!("line {}", error.line)))
 }
 
 /// A file that a scenario extends.
@@ -106,7 +110,7 @@ impl<'a> Source<'a> {
     }
 
     /// Builds an error located at the line on which the byte range `at` starts.
-    pub fn error(&self, at: Range<usize>, message: impl Into<String>) -> FormatError {
+    pub fn error(&self, at: Range<usize>, message: impl Into<Error>) -> FormatError {
         if let Some(base) = self
             .bases
             .iter()
@@ -141,7 +145,9 @@ pub fn not_toml(text: &str, error: &toml::de::Error) -> String {
     let start = text[..at].rfind('\n').map_or(0, |end| end + 1);
     let line = text[start..].lines().next().unwrap_or_default();
     if line.trim_start().starts_with("```") {
-        return format!("{message}\nhint: remove this Markdown code fence");
+        return error!("{message}")
+            .hint("remove this Markdown code fence")
+            .to_string();
     }
     let look_alike = |letter: &char| match letter {
         '\u{a0}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{3000}' => Some("a space"),
@@ -154,10 +160,12 @@ pub fn not_toml(text: &str, error: &toml::de::Error) -> String {
         .chars()
         .find_map(|letter| Some((letter, look_alike(&letter)?)))
     {
-        Some((letter, what)) => format!(
-            "{message}\nhint: U+{:04X} in this line only looks like {what}, so retype it",
-            u32::from(letter)
-        ),
+        Some((letter, what)) => error!("{message}")
+            .hint(format!(
+                "U+{:04X} in this line only looks like {what}, so retype it",
+                u32::from(letter)
+            ))
+            .to_string(),
         None => message,
     }
 }
@@ -254,9 +262,9 @@ impl<'a> Table<'a> {
         // uses it, so that errors do not suggest that name.
         let former_value = self.has(former).then(|| self.get(former)).flatten();
         match (self.get(key), former_value) {
-            (Some(_), Some(second)) => Err(second.error(format!(
-                "`{former}` is the former name of `{key}`\nhint: keep one of the two"
-            ))),
+            (Some(_), Some(second)) => Err(second.error(
+                error!("`{former}` is the former name of `{key}`").hint("keep one of the two"),
+            )),
             (value, former_value) => Ok(value.or(former_value)),
         }
     }
@@ -298,7 +306,7 @@ impl<'a> Table<'a> {
     }
 
     /// Builds an error located at the table.
-    pub fn error(&self, message: impl Into<String>) -> FormatError {
+    pub fn error(&self, message: impl Into<Error>) -> FormatError {
         self.source.error(self.span.clone(), message)
     }
 
@@ -347,7 +355,7 @@ impl<'a> Table<'a> {
 
 impl<'a> Value<'a> {
     /// Builds an error located at the value.
-    pub fn error(&self, message: impl Into<String>) -> FormatError {
+    pub fn error(&self, message: impl Into<Error>) -> FormatError {
         self.source.error(self.value.span(), message)
     }
 
@@ -398,7 +406,7 @@ impl<'a> Value<'a> {
             DeValue::String(text) => text.parse(),
             _ => return Err(self.type_error("a date such as 2027-03-01")),
         };
-        date.map_err(|reason: String| self.error(reason))
+        date.map_err(|reason: Error| self.error(reason))
     }
 
     /// Reads `true` or `false`.
@@ -544,11 +552,12 @@ impl<'a> Value<'a> {
             .str()
             .map_err(|_| self.type_error("a duration with a unit, such as \"5s\""))?;
         let us = parse_duration(text).ok_or_else(|| {
-            self.error(format!(
-                "invalid duration \"{text}\" for `{}`\nhint: use a number and a unit \
+            self.error(
+                error!("invalid duration \"{text}\" for `{}`", self.key).hint(
+                    "use a number and a unit \
                  (us, ms, s, m, h), as in \"250ms\"",
-                self.key
-            ))
+                ),
+            )
         })?;
         Ok((text, us))
     }
@@ -587,12 +596,17 @@ impl<'a> Value<'a> {
                 }
                 Ok((low, high))
             }
-            other => Err(self.error(format!(
-                "invalid range for `{}`: found {} values\nhint: use one duration or two, as \
+            other => Err(self.error(
+                error!(
+                    "invalid range for `{}`: found {} values",
+                    self.key,
+                    other.len()
+                )
+                .hint(
+                    "use one duration or two, as \
                  in [\"1ms\", \"5ms\"]",
-                self.key,
-                other.len()
-            ))),
+                ),
+            )),
         }
     }
 
@@ -625,11 +639,13 @@ const YEAR_US: u64 = 366 * 24 * 3_600_000_000;
 
 /// Parses a duration of up to a year from a command or option, and returns it in microseconds. The
 /// error is the text of a `hint:` line.
-pub fn time_span_us(text: &str) -> Result<u64, String> {
+pub fn time_span_us(text: &str) -> Result<u64, Error> {
     match parse_duration(text) {
         Some(us @ 0..=YEAR_US) => Ok(us),
-        Some(_) => Err(format!("use at most a year ({})", duration_text(YEAR_US))),
-        None => Err("use a number with a unit (ms, s, m or h), as in 90s".to_string()),
+        Some(_) => Err(error!("use at most a year ({})", duration_text(YEAR_US))),
+        None => Err(Error::from(
+            "use a number with a unit (ms, s, m or h), as in 90s".to_string(),
+        )),
     }
 }
 
@@ -646,7 +662,10 @@ mod tests {
         assert_eq!(parse_duration("99999999999999999999s"), Some(u64::MAX));
         assert_eq!(time_span_us("8784h"), Ok(YEAR_US));
         let too_long = time_span_us("8785h").expect_err("longer than a year");
-        assert!(too_long.contains("at most a year"), "{too_long}");
+        assert!(
+            too_long.to_string().contains("at most a year"),
+            "{too_long}"
+        );
         for bad in ["", "5", "s", "5 s", "-5s", "5sec", "9000h0"] {
             assert_eq!(parse_duration(bad), None, "{bad}");
         }

@@ -18,7 +18,6 @@ pub mod release;
 pub mod scripted_ops;
 pub mod server_process;
 pub mod server_status;
-pub mod setup_error;
 pub(crate) mod software;
 pub mod starting_tree;
 

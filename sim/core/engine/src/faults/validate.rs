@@ -16,6 +16,7 @@ use crate::spec::{Action, EventPattern, Fault, Plan, Target, Trigger};
 use configuration::{check_ensemble, check_environment, check_settings};
 use rules::{AllowedTargets, CheckResult, Scope, check_range, require};
 use zabsim_collections::Lookup;
+use zabsim_types::{Error, error};
 
 /// A validation error and its location in the plan.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -23,7 +24,7 @@ pub struct Invalid {
     /// The invalid fault or operation, or `None` if the error is in the plan's settings.
     pub entry: Option<PlanEntry>,
     /// The error message. It names the fault or operation, the value found and the allowed values.
-    pub message: String,
+    pub message: Error,
 }
 
 /// Identifies a part of a fault or scripted operation in a plan.
@@ -51,12 +52,12 @@ pub enum Part {
 }
 
 /// Returns a function that attaches `part` to an error message.
-fn in_part(part: Part) -> impl Fn(String) -> (Part, String) {
+fn in_part(part: Part) -> impl Fn(Error) -> (Part, Error) {
     move |problem| (part, problem)
 }
 
 /// Checks that a plan can run, and returns a message for the first error.
-pub fn validate(plan: &Plan) -> Result<(), String> {
+pub fn validate(plan: &Plan) -> Result<(), Error> {
     validate_entries(plan).map_err(|invalid| invalid.message)
 }
 
@@ -78,19 +79,19 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
     let min_ms = plan.ensemble.tick_ms.saturating_mul(2);
     let (granted_min_ms, _) = plan.ensemble.session_timeouts_ms();
     if plan.clients > 0 && plan.session_timeout_ms < min_ms.min(granted_min_ms) {
-        return Err(plan_error(format!(
+        return Err(plan_error(error!(
             "the session timeout is {} ms, but the minimum is two ticks ({min_ms} ms)",
             plan.session_timeout_ms
         )));
     }
     let named = &plan.read_only_clients;
     if !named.is_empty() && !plan.ensemble.read_only_mode {
-        let problem = "read-only clients require servers with read-only mode\n\
-             hint: set `read_only_mode = true`";
+        let problem = error!("read-only clients require servers with read-only mode")
+            .hint("set `read_only_mode = true`");
         return Err(plan_error(problem.into()));
     }
     if let Some(client) = named.iter().find(|c| !(1..=plan.clients).contains(*c)) {
-        return Err(plan_error(format!(
+        return Err(plan_error(error!(
             "read-only client {client} does not exist; there are {} clients, numbered from 1",
             plan.clients
         )));
@@ -115,7 +116,7 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
         (Scope { clients, ..scope })
             .check_fault(fault)
             .map_err(|(part, problem)| {
-                fault_error(index, part, format!("fault `{}`: {problem}", fault.label))
+                fault_error(index, part, error!("fault `{}`: {problem}", fault.label))
             })?;
     }
     check_no_cycles(&plan.faults, &labels)
@@ -133,7 +134,7 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
             })
             .map_err(|(part, problem)| Invalid {
                 entry: Some(PlanEntry::Op(index, part)),
-                message: format!("operation {}: {problem}", index + 1),
+                message: Error::from(format!("operation {}: {problem}", index + 1)),
             })?;
     }
     Ok(())
@@ -145,7 +146,7 @@ pub fn validate_command(
     clients: u32,
     action: &Action,
     lasts_us: Option<u64>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let scope = Scope {
         plan,
         clients,
@@ -163,30 +164,30 @@ pub fn validate_command(
 
 fn check_one_of(what: &str, found: &str, allowed: &[&str]) -> CheckResult {
     require(allowed.contains(&found), || {
-        format!(
-            "unknown {what} `{found}`\nhint: use one of {}",
-            allowed.join(", ")
-        )
+        error!("unknown {what} `{found}`").hint(format!("use one of {}", allowed.join(", ")))
     })
 }
 
 /// Maps labels to fault indexes. Fails with the index of an empty or duplicate label.
-fn index_labels(faults: &[Fault]) -> Result<Lookup<&str, usize>, (usize, String)> {
+fn index_labels(faults: &[Fault]) -> Result<Lookup<&str, usize>, (usize, Error)> {
     let mut labels = Lookup::new();
     for (index, fault) in faults.iter().enumerate() {
         if fault.label.is_empty() {
-            return Err((index, format!("fault {} has an empty label", index + 1)));
+            return Err((
+                index,
+                Error::from(format!("fault {} has an empty label", index + 1)),
+            ));
         }
         if labels.insert(fault.label.as_str(), index).is_some() {
             let problem = format!("two faults have the label `{}`", fault.label);
-            return Err((index, problem));
+            return Err((index, problem.into()));
         }
     }
     Ok(labels)
 }
 
 /// Rejects triggers that wait for each other. Fails with the index of a fault in the cycle.
-fn check_no_cycles(faults: &[Fault], labels: &Lookup<&str, usize>) -> Result<(), (usize, String)> {
+fn check_no_cycles(faults: &[Fault], labels: &Lookup<&str, usize>) -> Result<(), (usize, Error)> {
     // Each walk follows the chain of triggers from one fault, `start`. This records which walk
     // visited each fault, so that no fault is visited twice.
     let mut visited_from = vec![None; faults.len()];
@@ -197,7 +198,7 @@ fn check_no_cycles(faults: &[Fault], labels: &Lookup<&str, usize>) -> Result<(),
                 None => visited_from[index] = Some(start),
                 Some(walk) if walk == start => {
                     let label = &faults[index].label;
-                    return Err((index, format!("fault `{label}` waits for itself")));
+                    return Err((index, error!("fault `{label}` waits for itself")));
                 }
                 Some(_) => break,
             }
@@ -212,7 +213,7 @@ fn check_no_cycles(faults: &[Fault], labels: &Lookup<&str, usize>) -> Result<(),
 
 /// Rejects flapping links that would go down and up so many times that the run would not finish.
 /// Fails with the index of the fault that exceeds the limit.
-fn check_flap_cycles(plan: &Plan) -> Result<(), (usize, String)> {
+fn check_flap_cycles(plan: &Plan) -> Result<(), (usize, Error)> {
     let mut cycles = 0u64;
     for (index, fault) in plan.faults.iter().enumerate() {
         let Action::Flap { down_us, up_us, .. } = fault.action else {
@@ -228,11 +229,11 @@ fn check_flap_cycles(plan: &Plan) -> Result<(), (usize, String)> {
             let label = &fault.label;
             return Err((
                 index,
-                format!(
+                error!(
                     "fault `{label}`: links would flap {cycles} times, and the limit is \
-                     {FLAP_CYCLES_MAX}\n\
-                     hint: increase `down` and `up`, or set a shorter `for`"
-                ),
+                     {FLAP_CYCLES_MAX}"
+                )
+                .hint("increase `down` and `up`, or set a shorter `for`"),
             ));
         }
     }
@@ -240,7 +241,7 @@ fn check_flap_cycles(plan: &Plan) -> Result<(), (usize, String)> {
 }
 
 impl Scope<'_> {
-    fn check_fault(&self, fault: &Fault) -> Result<(), (Part, String)> {
+    fn check_fault(&self, fault: &Fault) -> Result<(), (Part, Error)> {
         self.check_trigger(&fault.trigger)
             .map_err(in_part(Part::Trigger))?;
         // Decide whether the fault may use the targets `Sender` and `Receiver`. Every event has a
@@ -276,10 +277,11 @@ impl Scope<'_> {
             None => Ok(()),
             Some(0) => Err("`for` must be greater than zero".into()),
             Some(_) => require(fault.action.lasts(), || {
-                format!(
-                    "`{}` is instantaneous and cannot have a duration\nhint: remove `for`",
+                error!(
+                    "`{}` is instantaneous and cannot have a duration",
                     fault.action.kind()
                 )
+                .hint("remove `for`")
             }),
         }
     }
@@ -288,16 +290,14 @@ impl Scope<'_> {
         match trigger {
             Trigger::At(at) => require(at.0 <= self.plan.safety_us, || {
                 let end = zabsim_types::Time(self.plan.safety_us);
-                format!(
-                    "it is scheduled at {at}, but fault injection ends at {end}\n\
-                     hint: schedule it earlier, or increase `duration`"
-                )
+                error!("it is scheduled at {at}, but fault injection ends at {end}")
+                    .hint("schedule it earlier, or increase `duration`")
             }),
             Trigger::After { label, .. } => self.check_label(label),
             Trigger::On {
                 event, nth, after, ..
             } => {
-                require(*nth > 0, || "`nth` must be at least 1".into())?;
+                require(*nth > 0, || "`nth` must be at least 1")?;
                 after
                     .as_deref()
                     .map_or(Ok(()), |label| self.check_label(label))?;
@@ -314,7 +314,7 @@ impl Scope<'_> {
 
     fn check_operation_trigger(&self, trigger: &Trigger) -> CheckResult {
         require(!self.waits_for_programs(trigger), || {
-            "an operation cannot wait for a program\nhint: wait for a `mark` that does".into()
+            error!("an operation cannot wait for a program").hint("wait for a `mark` that does")
         })?;
         self.check_trigger(trigger)
     }
@@ -327,19 +327,16 @@ impl Scope<'_> {
     fn check_program_filter(&self, filter: Option<&Target>) -> CheckResult {
         let is_valid = |it: &Target| it.is_programs() || *it == Target::All;
         require(filter.is_none_or(is_valid), || {
-            "`server` selects servers, but the trigger waits for programs\n\
-             hint: name only programs, or only servers"
-                .into()
+            error!("`server` selects servers, but the trigger waits for programs")
+                .hint("name only programs, or only servers")
         })
     }
 
     fn check_label(&self, label: &str) -> CheckResult {
         require(self.labels.contains_key(label), || {
             let labels: Vec<&str> = self.labels.in_order().map(|(label, _)| *label).collect();
-            format!(
-                "no fault has the label `{label}`\nhint: the labels are {}",
-                labels.join(", ")
-            )
+            error!("no fault has the label `{label}`")
+                .hint(format!("the labels are {}", labels.join(", ")))
         })
     }
 
@@ -399,7 +396,7 @@ impl Scope<'_> {
     }
 
     fn check_clients(&self, clients: &[u32]) -> CheckResult {
-        require(self.clients > 0, || "there are no clients".into())?;
+        require(self.clients > 0, || "there are no clients")?;
         clients
             .iter()
             .try_for_each(|&client| self.check_client(client))
@@ -410,14 +407,15 @@ impl Scope<'_> {
         let (voters, observers) = (ensemble.voters, ensemble.observers);
         let servers = ensemble.servers() as u8;
         match target {
-            Target::Hosts(_) => require(context.programs, || {
-                "only `disk` and `site` events can be filtered by programs".into()
-            }),
+            Target::Hosts(_) => require(
+                context.programs,
+                || "only `disk` and `site` events can be filtered by programs",
+            ),
             Target::Sender if context.is_sender_a_program => Ok(()),
             _ if servers == 0
                 && !matches!(target, Target::All | Target::Rest | Target::Several(_)) =>
             {
-                Err("the target is a server, but there are none\nhint: name a program".into())
+                Err(error!("the target is a server, but there are none").hint("name a program"))
             }
             Target::Server(id) => require((1..=servers).contains(&id.0), || {
                 format!("{id} does not exist; the servers are s1 to s{servers}")
@@ -429,9 +427,10 @@ impl Scope<'_> {
                     voters - 1
                 ),
             }),
-            Target::AnyFollower | Target::Learner | Target::Deposed => require(servers > 1, || {
-                "an ensemble with one server has no followers".into()
-            }),
+            Target::AnyFollower | Target::Learner | Target::Deposed => require(
+                servers > 1,
+                || "an ensemble with one server has no followers",
+            ),
             Target::Observer(n) => require((1..=observers).contains(n), || match observers {
                 0 => format!("observer {n} does not exist; there are no observers"),
                 _ => format!(
@@ -441,19 +440,20 @@ impl Scope<'_> {
             Target::Random(n) => require((1..=servers).contains(n), || {
                 format!("invalid target random-{n}: the ensemble has {servers} servers")
             }),
-            Target::Sender => require(context.sender, || {
-                "`sender` is valid only in the action of a fault that an event triggers".into()
-            }),
-            Target::Receiver => require(context.receiver, || {
-                "`receiver` is valid only in the action of a fault that a message triggers".into()
-            }),
-            Target::Rest => require(context.rest, || {
-                "`rest` is valid only as a group of a partition or as one end of a link".into()
-            }),
+            Target::Sender => require(
+                context.sender,
+                || "`sender` is valid only in the action of a fault that an event triggers",
+            ),
+            Target::Receiver => require(
+                context.receiver,
+                || "`receiver` is valid only in the action of a fault that a message triggers",
+            ),
+            Target::Rest => require(
+                context.rest,
+                || "`rest` is valid only as a group of a partition or as one end of a link",
+            ),
             Target::Several(targets) => {
-                require(!targets.is_empty(), || {
-                    "the list of targets is empty".into()
-                })?;
+                require(!targets.is_empty(), || "the list of targets is empty")?;
                 targets
                     .iter()
                     .try_for_each(|target| self.check_target(target, context))
@@ -478,9 +478,8 @@ impl Scope<'_> {
                 Field::Groups(groups) => self.check_partition(groups, context)?,
                 Field::Clients(clients, _) => self.check_clients(clients)?,
                 Field::Micros(0) | Field::Millis(0) => {
-                    return Err(format!(
-                        "`{key}` must be greater than zero\nhint: use a duration such as \"1s\""
-                    ));
+                    return Err(error!("`{key}` must be greater than zero")
+                        .hint("use a duration such as \"1s\""));
                 }
                 Field::Range(ends) => check_range(name, *ends)?,
                 Field::Number(number, bounds) => require(bounds.contains(&number.get()), || {
@@ -506,9 +505,8 @@ impl Scope<'_> {
             }
         }
         require(!matches!(action, Action::ClockDrift { ppm: 0, .. }), || {
-            "the clock drift is 0 ppm\n\
-             hint: use 1 to 500,000, or a negative value for a slow clock"
-                .into()
+            error!("the clock drift is 0 ppm")
+                .hint("use 1 to 500,000, or a negative value for a slow clock")
         })
     }
 
@@ -523,9 +521,7 @@ impl Scope<'_> {
             .iter()
             .filter(|group| group.contains(&Target::Rest))
             .count();
-        require(rest <= 1, || {
-            "only one group of a partition can be `rest`".into()
-        })?;
+        require(rest <= 1, || "only one group of a partition can be `rest`")?;
         for (number, group) in (1..).zip(groups) {
             require(!group.is_empty(), || {
                 format!("group {number} of the partition is empty")
@@ -533,7 +529,7 @@ impl Scope<'_> {
             for target in group {
                 let rest = true;
                 self.check_target(target, AllowedTargets { rest, ..context })
-                    .map_err(|problem| format!("group {number} of the partition: {problem}"))?;
+                    .map_err(|problem| error!("group {number} of the partition: {problem}"))?;
             }
         }
         // Random targets in different groups must be distinct, so there must be enough servers.
@@ -562,10 +558,8 @@ fn check_file_prefix(prefix: &str) -> CheckResult {
         file.starts_with(prefix) || (file.ends_with('.') && prefix.starts_with(*file))
     };
     require(!prefix.is_empty() && FILE_PREFIXES.iter().any(fits), || {
-        format!(
-            "no file name starts with `{prefix}`\nhint: use one of {}",
-            FILE_PREFIXES.join(", ")
-        )
+        error!("no file name starts with `{prefix}`")
+            .hint(format!("use one of {}", FILE_PREFIXES.join(", ")))
     })
 }
 
@@ -577,9 +571,9 @@ fn check_note_or_mark(name: &str) -> CheckResult {
             .bytes()
             .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
     require(NOTES.contains(&name) || in_kebab_case, || {
-        format!(
-            "unknown note `{name}`\nhint: use the name of a coverage mark, or one of {}",
+        error!("unknown note `{name}`").hint(format!(
+            "use the name of a coverage mark, or one of {}",
             NOTES.join(", ")
-        )
+        ))
     })
 }

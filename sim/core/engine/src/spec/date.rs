@@ -3,6 +3,7 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
+use zabsim_types::{Error, error};
 
 /// The years in which a run can start. The clocks count nanoseconds in 64 bits, and faults move
 /// them in both directions.
@@ -42,20 +43,20 @@ fn days_in(year: u64, month: u64) -> u64 {
 }
 
 impl FromStr for Date {
-    type Err = String;
+    type Err = Error;
 
     /// Parses a date with an optional time and offset, as TOML writes them. The default is UTC.
-    fn from_str(text: &str) -> Result<Date, String> {
+    fn from_str(text: &str) -> Result<Date, Error> {
         let normal = text.to_ascii_uppercase().replacen(' ', "T", 1);
         let date = Scanner(&normal).date();
         date.filter(|date| YEARS.contains(&date.calendar_day().0))
             .ok_or_else(|| {
-                format!(
-                    "invalid date {text:?}\nhint: use a fixed date in the years {} to {}, such as \
+                error!("invalid date {text:?}").hint(format!(
+                    "use a fixed date in the years {} to {}, such as \
                  2027-03-01 or 2027-03-01T12:00:00Z",
                     YEARS.start(),
                     YEARS.end()
-                )
+                ))
             })
     }
 }

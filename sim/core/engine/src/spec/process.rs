@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Component, Path};
 use zabsim_types::text::quoted;
+use zabsim_types::{Error, error};
 
 /// The names of Linux's signals, from number 1.
 const SIGNALS: &str = "HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT \
@@ -348,7 +349,7 @@ impl ProcessSettings {
     }
 
     /// Checks the versions of one copy. An error has the scenario key and the problem.
-    pub fn validate(versions: &[ProcessSettings]) -> Result<(), (&'static str, String)> {
+    pub fn validate(versions: &[ProcessSettings]) -> Result<(), (&'static str, Error)> {
         if let [old, new] = versions
             && old.image.is_none()
             && (new.image.is_some() || new.volumes != old.volumes)
@@ -356,7 +357,7 @@ impl ProcessSettings {
             let hint = "set an `image` for the old version too";
             return Err((
                 "upgrade",
-                format!("only an image can get a new `image` or `volumes`\nhint: {hint}"),
+                error!("only an image can get a new `image` or `volumes`").hint(hint),
             ));
         }
         let containers = versions.iter().flat_map(ProcessSettings::containers);
@@ -370,7 +371,7 @@ impl ProcessSettings {
             .try_for_each(|it| it.problem().map_or(Ok(()), Err))
     }
 
-    fn problem(&self) -> Option<(&'static str, String)> {
+    fn problem(&self) -> Option<(&'static str, Error)> {
         let has_image = self.image.is_some();
         for (key, is_set) in [
             ("entrypoint", self.entrypoint.is_some()),
@@ -387,7 +388,8 @@ impl ProcessSettings {
             if is_set && !has_image {
                 return Some((
                     key,
-                    format!("this `{key}` needs an image\nhint: add `image`, or remove `{key}`"),
+                    error!("this `{key}` needs an image")
+                        .hint(format!("add `image`, or remove `{key}`")),
                 ));
             }
         }
@@ -404,10 +406,7 @@ impl ProcessSettings {
         {
             return Some((
                 "stop_signal",
-                format!(
-                    "unknown signal {}\nhint: use a name such as \"SIGINT\"",
-                    quoted(signal)
-                ),
+                error!("unknown signal {}", quoted(signal)).hint("use a name such as \"SIGINT\""),
             ));
         }
         let is_relative = |path: &str| {
@@ -429,6 +428,6 @@ impl ProcessSettings {
             "files" => "use an absolute path in the image, such as \"/etc/app.conf\"",
             _ => "in an image, use \"/data\", \"shared:/data\" or \"tmpfs:/run\"",
         };
-        Some((key, format!("invalid path {}\nhint: {hint}", quoted(path))))
+        Some((key, error!("invalid path {}", quoted(path)).hint(hint)))
     }
 }

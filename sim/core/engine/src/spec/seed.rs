@@ -1,11 +1,12 @@
 //! Parsing and formatting of seeds.
 
 use std::ops::RangeInclusive;
+use zabsim_types::{Error, error};
 
 /// Parses a seed: a decimal number, `0x` with up to 16 hexadecimal digits, or a 40-digit Git commit
 /// hash. Hashes are accepted so that a nightly job can use the commit under test as its seed. Only
 /// their first 16 digits count.
-pub fn parse_seed(text: &str) -> Result<u64, String> {
+pub fn parse_seed(text: &str) -> Result<u64, Error> {
     let hex = |digits: &str| u64::from_str_radix(digits, 16).ok();
     let seed = if let Some(digits) = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")) {
         Some(digits)
@@ -19,27 +20,24 @@ pub fn parse_seed(text: &str) -> Result<u64, String> {
             .and_then(|t| t.parse().ok())
     };
     seed.ok_or_else(|| {
-        format!(
-            "invalid seed \"{text}\"\n\
-             hint: use an integer below 2^64, 0x and up to 16 hexadecimal digits, or a Git commit \
-             hash of 40 digits"
+        error!("invalid seed \"{text}\"").hint(
+            "use an integer below 2^64, 0x and up to 16 hexadecimal digits, or a Git commit \
+             hash of 40 digits",
         )
     })
 }
 
 /// Parses an inclusive range of seeds, written as `1..50` or `1..=50`.
-pub fn parse_seeds(text: &str) -> Result<RangeInclusive<u64>, String> {
+pub fn parse_seeds(text: &str) -> Result<RangeInclusive<u64>, Error> {
     let (first, last) = text.split_once("..").ok_or_else(|| {
-        format!("invalid seed range \"{text}\"\nhint: use an inclusive range, as in 1..50")
+        error!("invalid seed range \"{text}\"").hint("use an inclusive range, as in 1..50")
     })?;
     let (first, last) = (
         parse_seed(first)?,
         parse_seed(last.trim_start_matches('='))?,
     );
     if first > last {
-        return Err(format!(
-            "the seed range {text} is empty\nhint: put the smaller seed first"
-        ));
+        return Err(error!("the seed range {text} is empty").hint("put the smaller seed first"));
     }
     Ok(first..=last)
 }
@@ -91,7 +89,7 @@ mod tests {
             "0x+1",
         ] {
             let message = parse_seed(bad).expect_err(bad);
-            assert!(message.contains("40 digits"), "{message}");
+            assert!(message.to_string().contains("40 digits"), "{message}");
         }
     }
 

@@ -171,7 +171,7 @@ impl Execution {
             }
             Err(reason) if self.required == Some(self.visited) => {
                 cache.refused.push(key);
-                cache.refusal = Some(reason);
+                cache.refusal = Some(reason.to_string());
             }
             Err(_) => cache.refused.push(self.key.clone()),
         }

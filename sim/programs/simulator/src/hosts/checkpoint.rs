@@ -15,6 +15,7 @@ use zabsim_collections::Lookup;
 use zabsim_machine::{Disk, renumber};
 use zabsim_programs::files::FileEvent;
 use zabsim_programs::{Snapshot, checkpoint_budget};
+use zabsim_types::{Error, error};
 
 /// The state of the hosts at one time of a run.
 pub(crate) struct HostsCheckpoint {
@@ -68,7 +69,7 @@ impl CheckpointUse {
     pub(super) fn directory(
         &self,
         images: Option<&StartImages>,
-    ) -> Result<Arc<RunDirectory>, String> {
+    ) -> Result<Arc<RunDirectory>, Error> {
         match self {
             CheckpointUse::Take(Some(other)) => other.directory.reuse(),
             CheckpointUse::Restore(candidates) => candidates[0].directory.reuse(),
@@ -105,12 +106,12 @@ impl Hosts {
     /// Freezes the hosts, whose tapes must be recording. They can then continue only through
     /// [`Hosts::restore`]. An error explains why they cannot be frozen, and leaves the hosts
     /// unusable.
-    pub(crate) fn freeze(&mut self) -> Result<HostsCheckpoint, String> {
+    pub(crate) fn freeze(&mut self) -> Result<HostsCheckpoint, Error> {
         self.machines_mut().for_each(|it| it.guest.finish_step());
         let files = Snapshot::take(self.directory.path()).map_err(|error| error.to_string())?;
         let hosts = self.machines_mut().map(|host| {
             let frozen = host.freeze(&files);
-            frozen.map_err(|reason| format!("on {}, {reason}", host.launch.host))
+            frozen.map_err(|reason| error!("on {}, {reason}", host.launch.host))
         });
         Ok(HostsCheckpoint {
             hosts: hosts.collect::<Result<_, _>>()?,
@@ -153,11 +154,11 @@ impl Hosts {
     }
 
     /// Replaces the files and processes with a branch of `checkpoint`.
-    pub(crate) fn restore(&mut self, checkpoint: &HostsCheckpoint) -> Result<(), String> {
+    pub(crate) fn restore(&mut self, checkpoint: &HostsCheckpoint) -> Result<(), Error> {
         let mut copies = checkpoint.files.restore().map_err(|it| it.to_string())?;
         for (host, frozen) in self.machines_mut().zip(&checkpoint.hosts) {
             let thawed = host.guest.thaw(&frozen.guest, &mut copies);
-            thawed.map_err(|error| format!("{} cannot be restored ({error})", host.launch.host))?;
+            thawed.map_err(|error| error!("{} cannot be restored ({error})", host.launch.host))?;
         }
         let mut inodes = Lookup::new();
         for (original, copy) in copies.inodes() {
@@ -189,14 +190,14 @@ impl Host {
 
     /// Moves the host's tape and processes into a checkpoint whose files are `files`. Fails if a
     /// process has written outside the host's directories or cannot be frozen.
-    fn freeze(&mut self, files: &Snapshot) -> Result<FrozenHost, String> {
+    fn freeze(&mut self, files: &Snapshot) -> Result<FrozenHost, Error> {
         if let Some(report) = self.guest.early_report() {
             (report.events.iter()).for_each(|(_, event)| self.outside_files.observe(event));
         }
         // A checkpoint does not save files outside the host's directories, so each branch would see
         // the changes of the previous one.
         if let Some(path) = self.outside_files.first_written() {
-            return Err(format!(
+            return Err(error!(
                 "a process wrote to {path}, outside the host's directories"
             ));
         }

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_engine::spec::limits::CHANGES_SUFFIX;
 use zabsim_programs::{empty_directory, machine_problem, remove_directory};
+use zabsim_types::{Error, error};
 
 /// Maximum number of concurrent runs.
 const RUNS_MAX: u32 = 1_000;
@@ -48,7 +49,7 @@ pub(crate) struct RunDirectory {
 
 impl RunDirectory {
     /// Locks the first free directory and empties it.
-    pub(crate) fn take() -> Result<RunDirectory, String> {
+    pub(crate) fn take() -> Result<RunDirectory, Error> {
         let user = rustix::process::geteuid().as_raw();
         let home = home(user);
         let creation_error = |error: io::Error| {
@@ -67,7 +68,7 @@ impl RunDirectory {
                 return Ok(directory);
             }
         }
-        Err(format!(
+        Err(error!(
             "cannot be started: {RUNS_MAX} runs are already using {}",
             home.display()
         ))
@@ -116,11 +117,11 @@ impl RunDirectory {
     }
 
     /// Empties the directory for the next run that continues from its checkpoint.
-    pub(super) fn reuse(self: &Arc<Self>) -> Result<Arc<Self>, String> {
+    pub(super) fn reuse(self: &Arc<Self>) -> Result<Arc<Self>, Error> {
         let emptied = empty_directory(&self.path);
         emptied
-            .map_err(|error| format!("cannot empty {}: {error}", self.path.display()))
-            .inspect_err(|it| machine_problem::report(it))?;
+            .map_err(|error| error!("cannot empty {}: {error}", self.path.display()))
+            .inspect_err(|it| machine_problem::report(&it.to_string()))?;
         Ok(Arc::clone(self))
     }
 

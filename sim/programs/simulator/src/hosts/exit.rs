@@ -6,6 +6,7 @@ use zabsim_engine::environment::end_reason::{Hang, encode_spin};
 use zabsim_engine::environment::external::ProgramEnd;
 use zabsim_programs::{End, Event, MEMORY_LIMIT};
 use zabsim_types::stack_traces::native_functions;
+use zabsim_types::{Error, error};
 
 /// A failure within this many nanoseconds of a refused allocation is attributed to it. Many
 /// runtimes probe for memory at startup and continue without it, so a later failure is the
@@ -58,33 +59,33 @@ pub(super) fn program_end(
     end: End,
     at_ns: u64,
     limitations: &Limitations,
-) -> Result<ProgramEnd, String> {
+) -> Result<ProgramEnd, Error> {
     if let Some(limit) = &limitations.reached_limit
         && !matches!(end, End::Exited(0) | End::Unknown(_))
     {
-        return Err(format!("it failed after it reached {limit}"));
+        return Err(error!("it failed after it reached {limit}"));
     }
     let has_failed_before =
         |until_ns: u64| at_ns < until_ns && matches!(end, End::Exited(1..) | End::Killed(_));
     if (limitations.refused_allocation_ns)
         .is_some_and(|ns| has_failed_before(ns + ATTRIBUTION_WINDOW_NS))
     {
-        return Err(format!("it failed after it reached {MEMORY_LIMIT}"));
+        return Err(error!("it failed after it reached {MEMORY_LIMIT}"));
     }
     if let Some((until_ns, call)) = &limitations.unsupported_call
         && has_failed_before(*until_ns)
     {
-        return Err(format!(
+        return Err(error!(
             "it failed immediately after it used {call}, which is not simulated"
         ));
     }
     Ok(match end {
         End::Exited(code) => ProgramEnd::Exited(code),
         End::Killed(signal) => ProgramEnd::Killed(signal),
-        End::Unknown(reason) => return Err(reason),
+        End::Unknown(reason) => return Err(reason.into()),
         End::Flooded => return Err(FLOOD_MESSAGE.into()),
         End::Blocked(call) => {
-            return Err(format!("{call} blocked outside the simulation"));
+            return Err(error!("{call} blocked outside the simulation"));
         }
         End::Hung { thread, stack } => {
             ProgramEnd::Hung(Hang::Computing.encode(&thread, &format_stack(&stack)))

@@ -58,7 +58,7 @@ pub(crate) struct Guest {
     is_stepping: bool,
     /// A step's report that arrived before the call to [`Guest::wait`], for example because a
     /// checkpoint had to finish the step.
-    early_report: Option<Result<StepReport, String>>,
+    early_report: Option<Result<StepReport, zabsim_types::Error>>,
     /// The start images and the run's directory, or `None` in a cold run.
     pub(super) image_cache: Option<(StartImages, Arc<RunDirectory>)>,
 }
@@ -196,22 +196,24 @@ impl Guest {
 
     /// Waits for the step that [`Guest::resume`] began. An error means that zabsim cannot simulate
     /// the processes further.
-    pub(super) fn wait(&mut self) -> Result<StepReport, String> {
+    pub(super) fn wait(&mut self) -> Result<StepReport, zabsim_types::Error> {
         self.early_report.take().unwrap_or_else(|| self.receive())
     }
 
     /// Waits for the current step's report, or takes it from the tape. Prepends the report in
     /// `before_pause`, if there is one.
-    fn receive(&mut self) -> Result<StepReport, String> {
+    fn receive(&mut self) -> Result<StepReport, zabsim_types::Error> {
         self.is_stepping = false;
-        let report = self.tape.exchange("wait", || -> Result<_, String> {
-            let program = self.program.as_mut().ok_or(Error::Over.to_string())?;
-            Ok(StepReport {
-                step: program.wait().map_err(|error| error.to_string())?,
-                events: program.take_events(),
-                actions: program.take_actions(),
-            })
-        });
+        let report = self
+            .tape
+            .exchange("wait", || -> Result<_, zabsim_types::Error> {
+                let program = self.program.as_mut().ok_or(Error::Over.to_string())?;
+                Ok(StepReport {
+                    step: program.wait().map_err(|error| error.to_string())?,
+                    events: program.take_events(),
+                    actions: program.take_actions(),
+                })
+            });
         let mut report = report.ok_or("the run differs from its checkpoint")??;
         if let Tape::Recording(_) = self.tape {
             self.taped_bytes += TextVolume::of(&report.step).memory();
@@ -239,7 +241,7 @@ impl Guest {
 
     /// Moves the processes into a checkpoint. Call [`Guest::finish_step`] first.
     pub(super) fn freeze(&mut self, files: &Snapshot) -> io::Result<FrozenGuest> {
-        let has_ended = |report: &Result<StepReport, String>| match report {
+        let has_ended = |report: &Result<StepReport, zabsim_types::Error>| match report {
             Ok(report) => report.step.end.is_some(),
             Err(_) => true,
         };

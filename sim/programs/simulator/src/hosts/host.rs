@@ -661,8 +661,10 @@ impl Host {
         };
         // A full disk can also cause a short write or SIGBUS, which the shim passes on.
         machine_problem::check_space(&self.launch.folder, machine_problem::FREE_BYTES_MIN);
-        self.effects
-            .push_back((at, end.map_or_else(Effect::Limitation, Effect::Exit)));
+        self.effects.push_back((
+            at,
+            end.map_or_else(|error| Effect::Limitation(error.to_string()), Effect::Exit),
+        ));
         self.processes = None;
         self.guest.kill();
         None

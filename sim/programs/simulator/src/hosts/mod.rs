@@ -60,13 +60,12 @@ use survivors::{Survivor, Survivors};
 use zabsim_collections::Lookup;
 use zabsim_engine::faults::SERVERS_MAX;
 use zabsim_engine::faults::aimed::Aimer;
-use zabsim_engine::simulator::Simulator;
 use zabsim_engine::simulator::host_interface::HostSet;
 use zabsim_engine::spec::limits::{HostDirectories, PROCESSES_MAX};
 use zabsim_engine::spec::{Deployment, Plan};
 use zabsim_machine::supervisor::Supervisor;
 use zabsim_machine::{HOSTS_MAX, HostId, Network, supervisor};
-use zabsim_types::{ConnectRequest, ProgramId, Time};
+use zabsim_types::{ConnectRequest, Error, ProgramId, Time};
 
 const _: () = assert!(PROCESSES_MAX + SERVERS_MAX as usize <= HOSTS_MAX);
 
@@ -122,7 +121,7 @@ pub(crate) struct Hosts {
 impl Hosts {
     /// Creates the state with an address for each of the plan's servers, but no machines yet. Fails
     /// if no working directory is available.
-    pub(crate) fn new(plan: &Plan, seed: u64, resources: &HostResources) -> Result<Hosts, String> {
+    pub(crate) fn new(plan: &Plan, seed: u64, resources: &HostResources) -> Result<Hosts, Error> {
         let directory = resources
             .checkpoint_use
             .directory(resources.start_images.as_ref())?;

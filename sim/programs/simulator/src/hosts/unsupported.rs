@@ -20,7 +20,7 @@ use zabsim_engine::simulator::host_interface::HostSet;
 use zabsim_engine::spec::limits::Capture;
 use zabsim_engine::spec::{FaultSelection, Plan};
 use zabsim_machine::supervisor::{self, Supervisor};
-use zabsim_types::Time;
+use zabsim_types::{Error, Time};
 
 /// Uninhabited, because hosts cannot exist on this platform.
 pub(crate) enum Hosts {}
@@ -66,10 +66,10 @@ impl Hosts {
     pub(crate) fn downcast(_: &mut dyn HostSet) -> &mut Hosts {
         unreachable!("no run has hosts")
     }
-    pub(crate) fn freeze(&mut self) -> Result<HostsCheckpoint, String> {
+    pub(crate) fn freeze(&mut self) -> Result<HostsCheckpoint, Error> {
         match *self {}
     }
-    pub(crate) fn restore(&mut self, _: &HostsCheckpoint) -> Result<(), String> {
+    pub(crate) fn restore(&mut self, _: &HostsCheckpoint) -> Result<(), Error> {
         match *self {}
     }
     pub(crate) fn may_freeze(&mut self) -> bool {
@@ -118,7 +118,7 @@ impl Driver<'_> {
         _: Vec<ProgramSpec>,
         _: Option<&Preloads>,
         _: HostResources,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         Err(
             "cannot be started: programs require x86-64 Linux with glibc; use `zabsim serve`"
                 .into(),

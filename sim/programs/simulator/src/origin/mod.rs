@@ -19,6 +19,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 use zabsim_engine::spec::Relocation;
 use zabsim_engine::spec::limits::HostActivity;
+use zabsim_types::{Error, error};
 
 /// The name of the file, in a saved run's directory, that stores the [`Origin`].
 pub const FILE: &str = "origin.json";
@@ -99,7 +100,7 @@ pub fn record(activity: &mut HostActivity) -> Vec<(String, Vec<u8>)> {
 
 impl Origin {
     /// Parses the contents of [`FILE`].
-    pub fn parse(json: &str) -> Result<Origin, String> {
+    pub fn parse(json: &str) -> Result<Origin, Error> {
         let origin: Origin = serde_json::from_str(json).map_err(|error| error.to_string())?;
         let is_valid = origin.here.starts_with(&origin.checkout)
             && (origin.home_entries.iter().chain([&origin.checkout]))
@@ -107,7 +108,7 @@ impl Origin {
         match origin.schema {
             SCHEMA if is_valid => Ok(origin),
             SCHEMA => Err("invalid directories".into()),
-            schema => Err(format!(
+            schema => Err(error!(
                 "saved with schema {schema}; this build reads schema {SCHEMA}"
             )),
         }
@@ -123,7 +124,7 @@ impl Origin {
     ///
     /// # Errors
     /// If a symbolic link would make the replay use a file of the old checkout.
-    pub fn relocate(&self, run: &Path) -> Result<Relocation, String> {
+    pub fn relocate(&self, run: &Path) -> Result<Relocation, Error> {
         let mut relocation = Relocation {
             checkout: Some(self.checkout.clone()),
             moves: checkout::moves(self, run),
@@ -142,10 +143,10 @@ impl Origin {
             if let Ok(target) = current.canonicalize()
                 && relocation.current_path(&target) != target
             {
-                return Err(format!(
-                    "{current:?} leads to {target:?}, in the checkout that saved the run\n\
-                     hint: point the symbolic link at this checkout"
-                ));
+                return Err(error!(
+                    "{current:?} leads to {target:?}, in the checkout that saved the run"
+                )
+                .hint("point the symbolic link at this checkout"));
             }
             // A changed file keeps its real time, so that no cache of the old contents is valid.
             if Version::of(&current).is_some_and(|version| version.xxh3 == saved.xxh3) {

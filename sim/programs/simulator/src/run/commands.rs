@@ -5,8 +5,8 @@ use crate::spec::programs::ProgramSpec;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use zabsim_engine::environment::setup_error::SetupError;
 use zabsim_engine::spec::RealServerSettings;
+use zabsim_types::{Error, error};
 
 /// The executables that a scenario starts, and the environment that selected them.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub struct ResolvedCommand {
 pub fn resolve_commands(
     programs: &[ProgramSpec],
     servers: Option<&RealServerSettings>,
-) -> Result<ResolvedCommands, SetupError> {
+) -> Result<ResolvedCommands, Error> {
     use crate::hosts::launch::{environment, files, image, resolve};
     use crate::hosts::programs::Placeholders;
     let mut resolved = ResolvedCommands::default();
@@ -105,7 +105,7 @@ pub fn resolve_commands(
 pub fn resolve_commands(
     _: &[ProgramSpec],
     _: Option<&RealServerSettings>,
-) -> Result<ResolvedCommands, SetupError> {
+) -> Result<ResolvedCommands, Error> {
     Ok(ResolvedCommands::default())
 }
 
@@ -145,7 +145,7 @@ impl ProgramSpec {
     ///
     /// # Errors
     /// The first problem that was found.
-    pub fn check_all(programs: &[ProgramSpec]) -> Result<(), SetupError> {
+    pub fn check_all(programs: &[ProgramSpec]) -> Result<(), Error> {
         #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
         for program in programs {
             use crate::hosts::directory::RunDirectory;
@@ -170,8 +170,7 @@ impl ProgramSpec {
             }
             load_security(host)?;
             let hint = "set TMPDIR to a writable directory";
-            RunDirectory::take()
-                .map_err(|reason| SetupError::new(format!("{owner} {reason}"), hint))?;
+            RunDirectory::take().map_err(|reason| error!("{owner} {reason}").hint(hint))?;
         }
         resolve_commands(programs, None).map(drop)
     }

@@ -21,7 +21,7 @@ use zabsim_engine::simulator::Simulator;
 use zabsim_engine::spec::{Action, Plan};
 use zabsim_machine::supervisor::Supervisor;
 use zabsim_model::checks::{Pieces, Report as CheckReport};
-use zabsim_types::{ProgramId, ServerId, SessionId, Time};
+use zabsim_types::{Error, ProgramId, ServerId, SessionId, Time};
 
 /// A handle to a run in progress that accepts external clients.
 pub struct Live<'a> {
@@ -117,7 +117,7 @@ impl<'a> Live<'a> {
     ///
     /// # Errors
     /// Returns a description of the problem, such as a nonexistent server.
-    pub fn validate(&self, action: &Action, lasts: Option<Duration>) -> Result<(), String> {
+    pub fn validate(&self, action: &Action, lasts: Option<Duration>) -> Result<(), Error> {
         let lasts_us = lasts.map(Time::micros);
         let clients = self.simulator.clients.len() as u32;
         validate_command(&self.simulator.plan, clients, action, lasts_us)

@@ -2,6 +2,7 @@
 
 use super::patterns::PatternBudget;
 use serde::{Deserialize, Serialize};
+use zabsim_types::{Error, error};
 
 /// A kind of exit that is not a failure if a restart follows it. An exit must meet all conditions.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -24,13 +25,16 @@ impl DeliberateExit {
     }
 
     /// Checks the conditions, and charges the pattern to `budget`.
-    pub(super) fn validate(&self, budget: &mut PatternBudget) -> Result<(), String> {
+    pub(super) fn validate(&self, budget: &mut PatternBudget) -> Result<(), Error> {
         match (self.code, &self.prints) {
-            (Some(0), _) => Err("exit code 0 is never a failure\nhint: use 1 to 255".into()),
+            (Some(0), _) => Err(error!("exit code 0 is never a failure").hint("use 1 to 255")),
             (None, None) => {
-                Err("a deliberate exit has no condition\nhint: add `code` or `prints`".into())
+                Err(error!("a deliberate exit has no condition").hint("add `code` or `prints`"))
             }
-            (_, Some(pattern)) => budget.admit(pattern).map(drop).map_err(|it| it.to_string()),
+            (_, Some(pattern)) => budget
+                .admit(pattern)
+                .map(drop)
+                .map_err(|error| error!("{error}")),
             (_, None) => Ok(()),
         }
     }

@@ -14,6 +14,7 @@ use zabsim_engine::spec::{
 };
 use zabsim_properties::Expectation;
 use zabsim_types::text::quoted;
+use zabsim_types::{Error, error};
 
 /// Maximum number of copies of one program.
 pub const COPIES_MAX: u32 = 50;
@@ -43,13 +44,13 @@ pub struct ProgramSpec {
 
 impl ProgramSpec {
     /// Checks that `name` is a valid program name, and returns the reason if it is not.
-    pub fn check_name(name: &str) -> Result<(), String> {
+    pub fn check_name(name: &str) -> Result<(), Error> {
         let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
         let is_host = name.starts_with(is_plain)
             && name.ends_with(is_plain)
             && name.chars().all(|letter| is_plain(letter) || letter == '-');
         if !is_host || name.len() > NAME_MAX {
-            return Err(format!(
+            return Err(error!(
                 "it must be a hostname of at most {NAME_MAX} lowercase letters, digits and hyphens, such as \"scheduler\""
             ));
         }
@@ -59,7 +60,7 @@ impl ProgramSpec {
         match is_reserved || ["fault", "script"].contains(&name) {
             true => {
                 let reason = "that name is reserved; use a longer one, such as \"scheduler\"";
-                Err(reason.to_string())
+                Err(reason.to_string().into())
             }
             false => Ok(()),
         }
@@ -198,7 +199,7 @@ pub struct InvalidProgram {
     /// The scenario key of the invalid setting.
     pub key: &'static str,
     /// The problem, with a hint.
-    pub message: String,
+    pub message: Error,
 }
 
 /// Checks the programs' host options and their start order.
@@ -228,8 +229,8 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
         }
         if let Some(name) = &host.shared_with {
             let owner = indexes.get(name.as_str()).map(|index| &programs[*index]);
-            let owner =
-                owner.ok_or_else(|| invalid("host", unknown_program_message(name, programs)))?;
+            let owner = owner
+                .ok_or_else(|| invalid("host", unknown_program_message(name, programs).into()))?;
             let is_alike = owner.copies == program.copies && owner.host.protected == host.protected;
             if !is_alike || owner.host.shared_with.is_some() {
                 let hint = match checks[index] {
@@ -240,16 +241,18 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
                 };
                 return Err(invalid(
                     "host",
-                    format!("cannot share the hosts of {name}\nhint: {hint}"),
+                    error!("cannot share the hosts of {name}").hint(hint),
                 ));
             }
         }
         if host.restart_on != RestartPolicy::Failure && program.restart_us.is_none() {
-            let message = "`restart_on` requires a restart delay\nhint: add restart = \"1s\"";
+            let message =
+                error!("`restart_on` requires a restart delay").hint("add restart = \"1s\"");
             return Err(invalid("restart_on", message.into()));
         }
         if !host.deliberate_exits.is_empty() && program.restart_us.is_none() {
-            let message = "`deliberate_exits` requires a restart delay\nhint: add restart = \"1s\"";
+            let message =
+                error!("`deliberate_exits` requires a restart delay").hint("add restart = \"1s\"");
             return Err(invalid("deliberate_exits", message.into()));
         }
         let repeats = matches!(
@@ -257,11 +260,11 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
             RestartPolicy::Always | RestartPolicy::Success
         );
         if repeats && matches!(host.kind, Some(ProgramKind::Job | ProgramKind::Check)) {
-            let message =
-                "a job that restarts after success never finishes\nhint: remove `restart_on`";
+            let message = error!("a job that restarts after success never finishes")
+                .hint("remove `restart_on`");
             return Err(invalid("restart_on", message.into()));
         }
-        validate_host(host, &mut budget).map_err(|(key, message)| invalid(key, message))?;
+        validate_host(host, &mut budget).map_err(|(key, message)| invalid(key, message.into()))?;
         for (claim, options) in program.claims.iter().zip(&host.claims) {
             validate_claim(options, &claim.from, claim.until.is_some(), &mut budget)
                 .map_err(|message| invalid("claims", message))?;
@@ -273,7 +276,10 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
             } = expectation
                 && !indexes.contains_key(name.as_str())
             {
-                return Err(invalid("expect", unknown_program_message(name, programs)));
+                return Err(invalid(
+                    "expect",
+                    unknown_program_message(name, programs).into(),
+                ));
             }
         }
         let find = |name: &String| {
@@ -281,10 +287,10 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
             if found.is_some_and(|index| checks[index]) {
                 return Err(invalid(
                     "after",
-                    format!("{name} is a check, which starts last\nhint: remove it from `after`"),
+                    error!("{name} is a check, which starts last").hint("remove it from `after`"),
                 ));
             }
-            found.ok_or_else(|| invalid("after", unknown_program_message(name, programs)))
+            found.ok_or_else(|| invalid("after", unknown_program_message(name, programs).into()))
         };
         dependencies.push(host.after.iter().map(find).collect::<Result<Vec<_>, _>>()?);
     }
@@ -293,10 +299,11 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
         Some(index) => Err(InvalidProgram {
             index,
             key: "after",
-            message: format!(
-                "{} can never start, because `after` forms a cycle\nhint: remove a dependency",
+            message: error!(
+                "{} can never start, because `after` forms a cycle",
                 programs[index].name
-            ),
+            )
+            .hint("remove a dependency"),
         }),
     }
 }
@@ -321,20 +328,20 @@ fn first_blocked(dependencies: &[Vec<usize>]) -> Option<usize> {
     missing.iter().position(|count| *count > 0)
 }
 
-fn unknown_program_message(name: &str, programs: &[ProgramSpec]) -> String {
+fn unknown_program_message(name: &str, programs: &[ProgramSpec]) -> Error {
     let known: Vec<&str> = programs.iter().map(|program| &*program.name).collect();
     let hint = match known.is_empty() {
         true => "add a [[program]]".to_string(),
         false => format!("the programs are {}", known.join(", ")),
     };
-    format!("unknown program {}\nhint: {hint}", quoted(name))
+    error!("unknown program {}", quoted(name)).hint(hint)
 }
 
 /// A fault names a host that it can never affect.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{0}")]
 #[non_exhaustive]
-pub struct InvalidTarget(String);
+pub struct InvalidTarget(Error);
 
 /// Checks the hosts that a fault's action and trigger name, like [`validate_host_targets`].
 ///
@@ -370,23 +377,21 @@ pub fn validate_host_targets(
                 Some(program)
                     if action.upgrades().is_some() && program.host.layers.upgrade.is_none() =>
                 {
-                    Some(format!(
-                        "{name} has no second version\nhint: add `upgrade` to its [[program]]"
-                    ))
+                    Some(
+                        error!("{name} has no second version")
+                            .hint("add `upgrade` to its [[program]]"),
+                    )
                 }
                 Some(program) => (affects_machine && program.host.protected).then(|| {
-                    format!("{name} is protected\nhint: use a network fault, or remove `protected`")
+                    error!("{name} is protected").hint("use a network fault, or remove `protected`")
                 }),
             }
         }
         HostTarget::Holder(what) if !programs.iter().any(|program| program.may_claim(what)) => {
-            Some(format!(
-                "no program claims {}\nhint: add it to `claims`",
-                quoted(what)
-            ))
+            Some(error!("no program claims {}", quoted(what)).hint("add it to `claims`"))
         }
         HostTarget::Programs if programs.is_empty() => {
-            Some("there are no programs\nhint: add a [[program]]".into())
+            Some(error!("there are no programs").hint("add a [[program]]"))
         }
         _ => None,
     };

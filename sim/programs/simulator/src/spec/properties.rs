@@ -6,6 +6,7 @@ use super::patterns::PatternBudget;
 use zabsim_properties::history::Model;
 use zabsim_properties::{ClaimOptions, Expectation, TOKEN};
 use zabsim_types::text::quoted;
+use zabsim_types::{Error, error};
 
 /// Maximum number of expectations, of log files, and of deliberate exits of one program.
 const ENTRIES_MAX: usize = 100;
@@ -14,7 +15,7 @@ const ENTRIES_MAX: usize = 100;
 const INTERVALS_US: std::ops::RangeInclusive<u64> = 10_000..=3_600_000_000;
 
 /// The scenario key of an invalid setting, and the problem.
-type Problem = (&'static str, String);
+type Problem = (&'static str, Error);
 
 /// Validates a program's expectations, log files and history model. Also rejects `ready` and
 /// `after` for a program of the kind `check`. Charges each pattern to `budget`.
@@ -27,7 +28,7 @@ pub(super) fn validate_host(host: &HostOptions, budget: &mut PatternBudget) -> R
         if count > ENTRIES_MAX {
             return Err((
                 key,
-                format!("`{key}` exceeds the limit of {ENTRIES_MAX} entries"),
+                error!("`{key}` exceeds the limit of {ENTRIES_MAX} entries"),
             ));
         }
     }
@@ -39,17 +40,18 @@ pub(super) fn validate_host(host: &HostOptions, budget: &mut PatternBudget) -> R
         let hint = "name one file, without wildcards or `..`";
         return Err((
             "logs",
-            format!("invalid log file {}\nhint: {hint}", quoted(log)),
+            error!("invalid log file {}", quoted(log)).hint(hint),
         ));
     }
     if host.kind == Some(ProgramKind::Check) && (host.ready.is_some() || !host.after.is_empty()) {
         return Err((
             "kind",
-            "a check starts last\nhint: remove `ready` and `after`".into(),
+            error!("a check starts last").hint("remove `ready` and `after`"),
         ));
     }
     if host.health_retries > 0 && host.health_interval_us().is_none() {
-        let message = "`health_retries` requires a health check\nhint: set `ready` to a command";
+        let message =
+            error!("`health_retries` requires a health check").hint("set `ready` to a command");
         return Err(("ready", message.into()));
     }
     for exit in &host.deliberate_exits {
@@ -62,7 +64,7 @@ pub(super) fn validate_host(host: &HostOptions, budget: &mut PatternBudget) -> R
     let mut expectations = (1..).zip(&host.expectations);
     expectations.try_for_each(|(number, expectation)| {
         validate_expectation(expectation, budget)
-            .map_err(|problem| ("expect", format!("expectation {number}: {problem}")))
+            .map_err(|problem| ("expect", problem.within(format!("expectation {number}"))))
     })
 }
 
@@ -70,7 +72,7 @@ pub(super) fn validate_host(host: &HostOptions, budget: &mut PatternBudget) -> R
 fn validate_expectation(
     expectation: &Expectation,
     budget: &mut PatternBudget,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     for (pattern, group) in expectation.patterns() {
         validate_pattern(pattern, group, budget)?;
     }
@@ -82,10 +84,7 @@ fn validate_expectation(
             .contains('{')
         {
             let hint = "a path accepts only {name} and {host.index}";
-            return Err(format!(
-                "unknown placeholder in {}\nhint: {hint}",
-                quoted(path)
-            ));
+            return Err(error!("unknown placeholder in {}", quoted(path)).hint(hint));
         }
     }
     match expectation.deadline_us() {
@@ -102,13 +101,14 @@ fn validate_pattern(
     pattern: &str,
     group: Option<&str>,
     budget: &mut PatternBudget,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let groups = budget.admit(pattern).map_err(|error| error.to_string())?;
     match group.filter(|group| !groups.iter().any(|known| known == group)) {
-        Some(group) => Err(format!(
-            "the pattern {} does not capture the {group}\nhint: add a group such as (?<{group}>.+)",
+        Some(group) => Err(error!(
+            "the pattern {} does not capture the {group}",
             quoted(pattern)
-        )),
+        )
+        .hint(format!("add a group such as (?<{group}>.+)"))),
         None => Ok(()),
     }
 }
@@ -120,7 +120,7 @@ pub(super) fn validate_claim(
     from: &str,
     has_until: bool,
     budget: &mut PatternBudget,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     if options.fencing {
         validate_pattern(from, Some(TOKEN), budget)?;
     }

@@ -12,7 +12,7 @@ use crate::checks::recipes::claims::ContenderIndex;
 use crate::checks::replay::api::RecipeCall;
 use crate::checks::replay::contenders::Contender;
 use crate::checks::replay::history::{At, Call, History, NEVER};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::api_log::{ApiEvent, CallResult, Method};
 use zabsim_types::{ErrorCode, Op, diagnosis};
@@ -23,7 +23,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let (history, mut finding) = (&evidence.history, evidence.finding());
     let mut releases = Lookup::new();

@@ -12,7 +12,7 @@
 
 use crate::checks::replay::api::time_of;
 use crate::checks::replay::history::{At, Call, History, NEVER, Outcome};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_types::api_log::ApiEvent;
 use zabsim_types::{ErrorCode, HistoryKind, ProcessId, SessionChange, diagnosis};
 
@@ -53,7 +53,7 @@ impl Client {
     }
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let (history, mut finding) = (&evidence.history, evidence.finding());
     let last = evidence.api.clients.iter().map(|process| process.0).max();
     // Indexed by process ID.

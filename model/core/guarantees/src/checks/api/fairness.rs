@@ -12,7 +12,7 @@
 use crate::checks::recipes::claims::ContenderIndex;
 use crate::checks::replay::api::{RecipeCall, time_of};
 use crate::checks::replay::contenders::Contender;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::api_log::{Access, ApiEvent, CallResult, Method};
 use zabsim_types::{Reply, Zxid, diagnosis};
@@ -30,7 +30,7 @@ struct Queued<'a> {
     node: &'a Contender,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let (history, calls) = (&evidence.history, &evidence.api.calls);
     let contenders = ContenderIndex::new(history, replay);

@@ -14,7 +14,7 @@
 
 use crate::checks::replay::api::time_of;
 use crate::checks::replay::history::At;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::api_log::{ApiEvent, ApiRecord, CallResult, HoldId, Method, RecipeCallId};
 use zabsim_types::cause::Diagnosis;
@@ -79,7 +79,7 @@ struct Client<'a> {
     queued: Vec<(u64, RecipeCallId)>,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let (history, mut finding) = (&evidence.history, evidence.finding());
     let mut clients: Lookup<ProcessId, Client<'_>> = Lookup::new();
     let mut notifications = history.notifications().peekable();

@@ -12,7 +12,7 @@
 //! Source: ZooKeeper's lock and queue recipes; the kazoo commit 4a2dce8.
 
 use crate::checks::replay::api::time_of;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_types::api_log::{Access, ApiEvent, Method};
 use zabsim_types::{ErrorCode, Reply, diagnosis};
 
@@ -23,7 +23,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let (history, mut finding) = (&evidence.history, evidence.finding());
     for record in evidence.api.records {
         let ApiEvent::Blocked { call } = record.event else {

@@ -13,7 +13,7 @@
 use crate::checks::recipes::gate::is_closed;
 use crate::checks::replay::api::time_of;
 use crate::checks::replay::node_lifetimes::{Change, lifetimes_of};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_types::api_log::{ApiEvent, Method};
 use zabsim_types::{ZPath, diagnosis};
 
@@ -23,7 +23,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let (history, mut finding) = (&evidence.history, evidence.finding());
     let mut changes_by_path = None;

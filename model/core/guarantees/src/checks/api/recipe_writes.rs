@@ -6,7 +6,7 @@
 
 use crate::checks::replay::api::{RecipeCall, time_of};
 use crate::checks::replay::history::{At, Call, NEVER};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_types::api_log::{CallResult, Method};
 use zabsim_types::{Op, diagnosis};
 
@@ -16,7 +16,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let (history, mut finding) = (&evidence.history, evidence.finding());
     for call in &evidence.api.calls {

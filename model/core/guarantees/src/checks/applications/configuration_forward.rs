@@ -12,7 +12,7 @@
 //! weakly consistent replicated data" (PDIS'94), applied to processes instead of sessions.
 
 use super::workflows::{Plan, Workflows};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::workflow::TaskPath;
 use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis};
@@ -23,7 +23,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let workflows = Workflows::new(evidence)?;
     let history = &evidence.history;
     let mut finding = evidence.finding();

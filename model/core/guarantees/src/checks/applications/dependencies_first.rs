@@ -4,7 +4,7 @@
 //! Source: Apache Airflow's default trigger rule, `all_success`.
 
 use super::workflows::{Workflows, effects};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_types::workflow::TaskPath;
 use zabsim_types::{ProcessId, diagnosis};
 
@@ -14,7 +14,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let workflows = Workflows::new(evidence)?;
     let history = &evidence.history;
     let mut finding = evidence.finding();

@@ -15,7 +15,7 @@
 //! its external versioning.
 
 use crate::checks::replay::history::{At, NEVER};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use crate::committed_log::TxnKind;
 use zabsim_collections::Lookup;
 use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis, parent_of};
@@ -26,7 +26,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // Each document's version and the event that stored it.

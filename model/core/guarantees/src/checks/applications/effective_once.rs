@@ -7,7 +7,7 @@
 //! not a medical condition" (ACM Queue 2012).
 
 use super::workflows::effects;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::{ProcessId, diagnosis};
 
@@ -17,7 +17,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let mut first = Lookup::new();

@@ -12,7 +12,7 @@
 
 use super::workflows::Workflows;
 use crate::checks::replay::history::NEVER;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_types::{diagnosis, parent_of};
 
 pub(crate) const CHECK: Check = Check {
@@ -22,7 +22,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let workflows = Workflows::new(evidence)?;
     let mut finding = evidence.finding();
     for (run, plan) in workflows.plans.in_order() {

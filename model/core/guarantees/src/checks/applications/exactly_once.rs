@@ -16,7 +16,7 @@
 
 use crate::checks::replay::history::NEVER;
 use crate::checks::replay::starting_nodes::StartingNodes;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use crate::committed_log::TxnKind;
 use zabsim_collections::{Lookup, SortedMap};
 use zabsim_types::cause::Diagnosis;
@@ -43,7 +43,7 @@ struct Pipeline {
     processed_count: usize,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let mut finding = evidence.finding();
     let mut pipelines: Lookup<&str, Pipeline> = Lookup::new();

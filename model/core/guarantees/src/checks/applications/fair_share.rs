@@ -8,7 +8,7 @@
 //! Source: Karger et al., "Consistent hashing and random trees" (STOC'97), monotonicity; Mirrokni,
 //! Thorup and Zadimoghaddam, "Consistent hashing with bounded loads" (SODA'18).
 
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use crate::committed_log::TxnKind;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::Diagnosis;
@@ -22,7 +22,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let mut finding = evidence.finding();
     let mut tables: Lookup<&str, Routing> = Lookup::new();

@@ -10,7 +10,7 @@
 
 use crate::checks::replay::history::At;
 use crate::checks::replay::node_lifetimes::{Change, lifetimes_of};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::discovery::READY;
 use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, Zxid, diagnosis};
@@ -30,7 +30,7 @@ struct Response {
     newest_seen: Zxid,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let calls = history.recipes.iter();

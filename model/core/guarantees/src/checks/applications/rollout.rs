@@ -12,7 +12,7 @@
 
 use crate::checks::replay::history::{At, NEVER};
 use crate::checks::replay::node_lifetimes::{Change, lifetimes_of};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, Zxid, diagnosis};
 
@@ -22,7 +22,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let mut finding = evidence.finding();

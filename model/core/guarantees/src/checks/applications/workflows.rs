@@ -9,7 +9,7 @@
 //! left out, because the history does not show which of their tasks have already taken effect.
 
 use crate::checks::replay::history::{At, RecipeRecord};
-use crate::checks::{Evidence, NO_COMMITTED_LOG};
+use crate::checks::{Evidence, Skipped};
 use crate::committed_log::TxnKind;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::workflow::Workflow;
@@ -38,8 +38,8 @@ pub(crate) struct Plan {
 
 impl<'a> Workflows<'a> {
     /// Collects the workflows. Without a committed log, returns the reason to skip the check.
-    pub fn new(evidence: &Evidence<'a>) -> Result<Workflows<'a>, &'static str> {
-        let replay = evidence.replay.as_ref().ok_or(NO_COMMITTED_LOG)?;
+    pub fn new(evidence: &Evidence<'a>) -> Result<Workflows<'a>, Skipped> {
+        let replay = evidence.replay.as_ref().ok_or(Skipped::NoCommittedLog)?;
         let mut workflows = Workflows {
             definitions: Lookup::new(),
             plans: Lookup::new(),

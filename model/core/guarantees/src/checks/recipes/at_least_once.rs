@@ -9,7 +9,7 @@
 
 use super::elements::{ChangeKind, each_change};
 use crate::checks::replay::history::RecipeRecord;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis};
 
@@ -19,7 +19,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     // The `ItemDone` steps, by queue and element.

@@ -8,7 +8,7 @@
 //! Source: Bernstein, Hadzilacos and Goodman, "Concurrency control and recovery in database
 //! systems" (1987), AC1 to AC3.
 
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::{Lookup, SortedSet};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::{ProcessId, RecipeStep, diagnosis, parent_of};
@@ -27,7 +27,7 @@ struct ReportedOutcome {
     client: u32,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // The paths of the yes votes, by the transaction's path.

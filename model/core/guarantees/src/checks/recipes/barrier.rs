@@ -18,7 +18,7 @@ use super::claims::{Hold, Recipe, collect_holds, session_close_zxids};
 use crate::checks::replay::Replay;
 use crate::checks::replay::contenders::Contender;
 use crate::checks::replay::node_lifetimes::lifetimes_of;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::{Data, HistoryKind, ProcessId, RecipeEvent, RecipeStep, Zxid, diagnosis};
 
@@ -39,7 +39,7 @@ struct Entry<'a> {
     round: u32,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let entries = collect_holds(evidence, Recipe::Barrier).into_iter();
     let entries: Vec<Entry<'_>> = entries

@@ -22,7 +22,7 @@
 //! delivery.
 
 use crate::checks::replay::node_lifetimes::{Change, NodeChanges, lifetimes_of};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use std::collections::BTreeMap;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::Diagnosis;
@@ -50,7 +50,7 @@ struct View<'a> {
     refresh_point: Zxid,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let mut finding = evidence.finding();

@@ -8,7 +8,7 @@
 //! Source: Burrows, "The Chubby lock service" (OSDI'06), sequencers; Kleppmann, "How to do
 //! distributed locking" (2016); CURATOR-537.
 
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
@@ -17,7 +17,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let mut finding = evidence.finding();
     let history = &evidence.history;
     // The greatest accepted token, indexed by object.

@@ -10,7 +10,7 @@
 
 use crate::checks::replay::history::At;
 use crate::checks::replay::node_lifetimes::lifetimes_of;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::{Data, GATE_CLOSED, ProcessId, RecipeStep, Zxid, diagnosis};
 
@@ -29,7 +29,7 @@ struct Arrival {
     newest_seen: Zxid,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let mut finding = evidence.finding();

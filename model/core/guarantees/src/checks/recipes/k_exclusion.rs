@@ -16,7 +16,7 @@
 
 use super::claims::{Hold, Recipe, collect_holds, deletion_zxid, session_close_zxids};
 use crate::checks::replay::history::At;
-use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::{CompactSort, Lookup, SortedMap};
 use zabsim_types::{HistoryKind, RecipeEvent, RecipeStep, Zxid, diagnosis};
 
@@ -46,8 +46,8 @@ impl Claim<'_> {
     }
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
-    let replay = evidence.replay.as_ref().ok_or(NO_COMMITTED_LOG)?;
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
+    let replay = evidence.replay.as_ref().ok_or(Skipped::NoCommittedLog)?;
     let holds = collect_holds(evidence, Recipe::Share);
     let session_closes = match holds.is_empty() {
         true => Lookup::new(),

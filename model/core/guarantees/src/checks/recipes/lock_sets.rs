@@ -7,7 +7,7 @@
 //! Source: Havender, "Avoiding deadlock in multitasking systems" (IBM Systems Journal 1968).
 
 use crate::checks::replay::history::RecipeRecord;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis};
 
@@ -18,12 +18,12 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let in_set = |step| matches!(step, RecipeStep::HeldInSet { .. });
     if !history.recipes.iter().any(|record| in_set(record.step)) {
-        return Err("no lock set was held".into());
+        return Err(Skipped::NoLockSet);
     }
     // The token of each held lock, by client index and path index.
     let mut held_tokens: Lookup<(u32, u32), Zxid> = Lookup::new();

@@ -11,7 +11,7 @@
 
 use crate::checks::replay::TxnOrigin;
 use crate::checks::replay::history::At;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use crate::committed_log::TxnKind;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::Diagnosis;
@@ -47,7 +47,7 @@ struct Counter {
 /// Announced increments in order, keyed by client and counter.
 type Increments = Lookup<(u32, u32), Vec<Increment>>;
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let mut increments: Increments = Lookup::new();

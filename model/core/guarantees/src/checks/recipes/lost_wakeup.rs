@@ -14,7 +14,7 @@
 
 use super::claims::{ContenderIndex, Recipe};
 use crate::checks::replay::history::NEVER;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, SessionId, diagnosis};
 
@@ -36,9 +36,9 @@ enum ClientState {
     Stopped,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     if !evidence.options.quiet_end {
-        return Err("the run did not end in a quiescent state".into());
+        return Err(Skipped::NotQuiescent);
     }
     let replay = evidence.completed_replay()?;
     let history = &evidence.history;

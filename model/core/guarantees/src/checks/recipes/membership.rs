@@ -8,7 +8,7 @@
 //! Source: group membership in ZooKeeper's recipes; Curator's `GroupMember`.
 
 use crate::checks::replay::contenders::Contender;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::{RecipeStep, Zxid, diagnosis};
 
@@ -18,7 +18,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let mut finding = evidence.finding();

@@ -7,7 +7,7 @@
 //!
 //! Source: Karger et al., "Consistent hashing and random trees" (STOC'97), monotonicity.
 
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::{Lookup, SortedSet};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis, parent_of};
@@ -28,7 +28,7 @@ struct Route<'a> {
     members: SortedSet<&'a str>,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // The members' nodes, by client and view.

@@ -20,7 +20,7 @@
 //! ZOOKEEPER-2931; Burrows, "The Chubby lock service" (OSDI'06).
 
 use super::claims::{ContenderIndex, Hold, Recipe, collect_holds, verify_claim};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::diagnosis;
 
@@ -31,7 +31,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let holds = collect_holds(evidence, Recipe::Lock);
     let contenders = ContenderIndex::new(&evidence.history, replay);

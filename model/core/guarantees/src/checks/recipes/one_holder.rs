@@ -10,7 +10,7 @@
 //! apache/samza#499.
 
 use crate::checks::replay::history::At;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use std::fmt;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::{Diagnosis, without_copy_number};
@@ -27,7 +27,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let events = history.claims.iter();
     let events = events.map(|at| (*at, &history.events[*at as usize]));

@@ -17,7 +17,7 @@
 
 use super::claims::{ContenderIndex, Hold, Recipe, collect_holds, verify_claim};
 use super::mutual_exclusion::check_overlaps;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::diagnosis;
 
@@ -27,7 +27,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let contenders = ContenderIndex::new(&evidence.history, replay);
     let mut finding = evidence.finding();

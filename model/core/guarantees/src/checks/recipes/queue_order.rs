@@ -14,7 +14,7 @@
 
 use super::elements::{ChangeKind, each_change};
 use crate::checks::replay::Replay;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use std::collections::BTreeSet;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::cause::Diagnosis;
@@ -36,7 +36,7 @@ struct Deletion {
     skipped_element: Option<Zxid>,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let taken = || {
         let records = history.recipes.iter();

@@ -8,7 +8,7 @@
 //! problem" (CACM 1974).
 
 use crate::checks::replay::api::time_of;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::api_log::{ApiEvent, CallResult, Method};
 use zabsim_types::{ProcessId, RecipeStep, diagnosis};
@@ -19,7 +19,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     // The client that received each number, by path index and number.

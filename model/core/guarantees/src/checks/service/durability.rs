@@ -9,7 +9,7 @@
 
 use super::linearizable_writes::describe_call;
 use crate::checks::replay::history::At;
-use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use crate::committed_log::position_near;
 use zabsim_types::{HistoryKind, ProcessId, SessionChange, Zxid, diagnosis};
 
@@ -19,8 +19,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
-    let replay = evidence.replay.as_ref().ok_or(NO_COMMITTED_LOG)?;
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
+    let replay = evidence.replay.as_ref().ok_or(Skipped::NoCommittedLog)?;
     let history = &evidence.history;
     let mut search_hint = 0;
     let mut is_committed = |zxid: Zxid| {

@@ -9,7 +9,7 @@
 //! A-linearizability in Hunt et al., "ZooKeeper: Wait-free coordination" (ATC'10).
 
 use super::linearizable_writes::describe_call;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_types::{Xid, Zxid, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
@@ -18,7 +18,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     for session in &history.sessions {

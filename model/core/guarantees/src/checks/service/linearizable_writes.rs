@@ -20,7 +20,7 @@
 use crate::checks::replay::history::Call;
 use crate::checks::replay::permissions::Mismatch;
 use crate::checks::replay::{TxnOrigin, UnmatchedCause};
-use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use crate::committed_log::TxnKind;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::text::{self, short};
@@ -33,8 +33,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
-    let replay = evidence.replay.as_ref().ok_or(NO_COMMITTED_LOG)?;
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
+    let replay = evidence.replay.as_ref().ok_or(Skipped::NoCommittedLog)?;
     let mut finding = evidence.finding();
     check_one_txn_per_update(evidence, &mut finding);
     if let Some(wrong) = &replay.wrong_write {

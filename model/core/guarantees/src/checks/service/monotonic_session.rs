@@ -18,7 +18,7 @@
 //! which refuses a client that is ahead of the server; `ClientCnxn.readResponse`.
 
 use crate::checks::replay::history::{BySession, Step};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::{HistoryKind, ProcessId, SessionChange, SessionId, Zxid, diagnosis};
 
@@ -44,7 +44,7 @@ impl Seen {
     }
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let mut seen_by_session: BySession<Seen> = BySession::new(history);

@@ -13,7 +13,7 @@
 
 use super::linearizable_writes::{describe_call, with_transaction};
 use crate::checks::replay::history::{Outcome, StatSummary};
-use crate::checks::{Check, Evidence, Finding, stat_of};
+use crate::checks::{Check, Evidence, Finding, Skipped, stat_of};
 use crate::committed_log::TxnKind;
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::cause::Diagnosis;
@@ -25,7 +25,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let mut valid_multis = Vec::new();

@@ -11,7 +11,7 @@
 use super::linearizable_writes::describe_call;
 use crate::checks::replay::TxnOrigin;
 use crate::checks::replay::history::{At, Call};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use crate::committed_log::partition_near;
 use zabsim_collections::CompactSort;
 use zabsim_types::{HistoryKind, SessionChange, Zxid, diagnosis};
@@ -33,7 +33,7 @@ struct LogPrefix {
     last_invoked_at: At,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let updates = updates_in_order(evidence);
     // One entry for each update, in zxid order.

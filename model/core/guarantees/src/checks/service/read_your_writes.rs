@@ -19,7 +19,7 @@
 
 use super::linearizable_writes::describe_call;
 use crate::checks::replay::history::{At, NEVER};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::{CompactSort, SortedMap};
 use zabsim_types::{Xid, Zxid, diagnosis};
 
@@ -39,11 +39,9 @@ struct LostWrite {
     call: u32,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     if !evidence.options.own_writes_first {
-        return Err(
-            "these servers do not guarantee this for writes whose response was lost".into(),
-        );
+        return Err(Skipped::LostWritesMayLag);
     }
     let replay = evidence.completed_replay()?;
     let history = &evidence.history;

@@ -14,7 +14,7 @@
 use super::linearizable_writes::describe_call;
 use crate::checks::replay::history::{Call, Outcome};
 use crate::checks::replay::prefetch;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use crate::committed_log::{TxnKind, sequence_of};
 use crate::reference::rewinds_to;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
@@ -38,7 +38,7 @@ struct SequentialNode<'a> {
     number: i32,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let mut nodes = Vec::new();
     let answered = history

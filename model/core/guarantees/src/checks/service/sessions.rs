@@ -27,7 +27,7 @@
 
 use super::linearizable_writes::describe_call;
 use crate::checks::replay::history::{StatSummary, Step};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use crate::committed_log::{CommittedLog, TxnKind};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{
@@ -56,7 +56,7 @@ impl Lifetime {
     }
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let mut finding = evidence.finding();
     let handshakes = Handshakes::new(evidence);

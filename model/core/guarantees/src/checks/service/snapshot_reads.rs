@@ -8,7 +8,7 @@
 //! (`FinalRequestProcessor`), and no write applies during a read (`CommitProcessor`).
 
 use super::linearizable_writes::describe_call;
-use crate::checks::{Check, Evidence, Finding, NO_COMMITTED_LOG};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_types::diagnosis;
 
 pub(crate) const CHECK: Check = Check {
@@ -17,8 +17,8 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
-    let replay = evidence.replay.as_ref().ok_or(NO_COMMITTED_LOG)?;
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
+    let replay = evidence.replay.as_ref().ok_or(Skipped::NoCommittedLog)?;
     let history = &evidence.history;
     let mut finding = Finding {
         examined: replay.reads,

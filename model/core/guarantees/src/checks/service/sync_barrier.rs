@@ -17,7 +17,7 @@
 //! Source: ZooKeeper's documentation of `sync`, and its internals page; `Leader.processSync`.
 
 use super::linearizable_writes::describe_call;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::{
     HistoryKind, Op, ProcessId, ServerId, SessionChange, SyncMode, Zxid, diagnosis,
@@ -46,7 +46,7 @@ struct Floor {
     sync: Option<u32>,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let mut finding = evidence.finding();
     let mut newest = NewestResponse::default();

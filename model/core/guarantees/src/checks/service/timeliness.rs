@@ -10,7 +10,7 @@
 //! leader or quorum stops serving within that time.
 
 use super::linearizable_writes::describe_call;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::CompactSort;
 use zabsim_types::{Time, Zxid, diagnosis};
 
@@ -21,9 +21,9 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let staleness = evidence.options.staleness.as_ref();
-    let staleness = staleness.ok_or("the run has no staleness bound")?;
+    let staleness = staleness.ok_or(Skipped::NoStalenessBound)?;
     let bound_ms = staleness.bound_ms;
     let history = &evidence.history;
     let mut finding = evidence.finding();

@@ -23,7 +23,7 @@ use super::linearizable_writes::describe_call;
 use crate::checks::replay::effects::is_rejected;
 use crate::checks::replay::history::{At, Call, History, NEVER};
 use crate::checks::replay::{Replay, TxnOrigin, Unanswered, UnmatchedCause};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::{HistoryKind, ProcessId, SessionChange, diagnosis};
 
@@ -33,7 +33,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let history = &evidence.history;
     let mut finding = evidence.finding();

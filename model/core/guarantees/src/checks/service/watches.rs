@@ -53,7 +53,7 @@ mod queries;
 
 use crate::checks::replay::Replay;
 use crate::checks::replay::history::{At, Call, History, NEVER, Step};
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use crate::committed_log::partition_near;
 use crate::reference::{WatchList, watch_of};
 use client::{Client, Due, Key, Kind, Watch, keys_of};
@@ -71,7 +71,7 @@ pub(crate) const CHECK: Check = Check {
     run,
 };
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let replay = evidence.completed_replay()?;
     let mut scan = Scan {
         history: &evidence.history,

@@ -7,7 +7,7 @@
 //! Source: the definition of a history in Herlihy and Wing, "Linearizability" (TOPLAS 1990).
 
 use crate::checks::replay::history::Step;
-use crate::checks::{Check, Evidence, Finding};
+use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_types::{HistoryKind, ProcessId, SessionChange, diagnosis};
 
 pub(crate) const CHECK: Check = Check {
@@ -24,7 +24,7 @@ struct LatestConnection {
     open: bool,
 }
 
-fn run(evidence: &Evidence<'_>) -> Result<Finding, String> {
+fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
     let history = &evidence.history;
     let mut finding = Finding {
         examined: history.events.len() as u64,

@@ -5,6 +5,7 @@
 
 use crate::intake::error::InputError;
 use zabsim_collections::Lookup;
+use zabsim_types::error;
 
 /// The start and end time of an operation, in billionths of the history's time unit. The end is
 /// `None` if the operation never completed.
@@ -58,9 +59,7 @@ pub(super) fn check(
             }
             None => continue,
         };
-        let what = format!(
-            "{what}, and all times end in zeros, so a spreadsheet has rounded them and the order of operations is lost\nhint: use the original file, or import the time columns as text"
-        );
+        let what = error!("{what}, and all times end in zeros, so a spreadsheet has rounded them and the order of operations is lost").hint("use the original file, or import the time columns as text");
         return Err(InputError::new(call_line, what));
     }
     Ok(())

@@ -11,7 +11,7 @@ use std::hash::Hash;
 use xxhash_rust::xxh3::Xxh3Builder;
 use zabsim_types::redaction::may_stand_for;
 use zabsim_types::text::quoted;
-use zabsim_types::{ClientFrame, Op, OpKind, SessionId};
+use zabsim_types::{ClientFrame, Op, OpKind, SessionId, error};
 
 /// The first words of the sites that zabsim observes only when their step is complete.
 const COMPLETED_STEPS: [&str; 10] = [
@@ -203,31 +203,32 @@ impl Site {
 
 /// Checks that a program can reach a site with this name, and that a fault can precede it if
 /// `is_before` is set.
-pub fn check_site(name: &str, is_before: bool) -> Result<(), String> {
+pub fn check_site(name: &str, is_before: bool) -> Result<(), zabsim_types::Error> {
     let (verb, path) = name.split_once(' ').unwrap_or((name, ""));
     let is_request = OpKind::deserialize(StrDeserializer::<Error>::new(verb)).is_ok()
         || ["connect", "reconnect", "setWatches", "send", "dial"].contains(&verb);
     if !is_request && !COMPLETED_STEPS.contains(&verb) {
-        return Err(format!(
-            "unknown site {}\nhint: start with a request such as getData, or with connect, \
+        return Err(error!("unknown site {}", quoted(name)).hint(format!(
+            "start with a request such as getData, or with connect, \
              reconnect, setWatches, dial, send, {}",
-            quoted(name),
             COMPLETED_STEPS.join(", ")
-        ));
+        )));
     }
     if is_before && !is_request {
-        return Err(format!(
-            "a fault cannot fire before `{verb}`\nhint: remove `before`, and name the previous site"
-        ));
+        return Err(error!("a fault cannot fire before `{verb}`")
+            .hint("remove `before`, and name the previous site"));
     }
     match template(path) {
         // The name of a secret may have a digit.
         _ if path.contains("***") => Ok(()),
-        expected if expected != path && !["send", "dial"].contains(&verb) => Err(format!(
-            "no site has the name {}\nhint: sites omit numbered and deep names, so use {}",
-            quoted(name),
-            quoted(&format!("{verb} {expected}"))
-        )),
+        expected if expected != path && !["send", "dial"].contains(&verb) => {
+            Err(
+                error!("no site has the name {}", quoted(name)).hint(format!(
+                    "sites omit numbered and deep names, so use {}",
+                    quoted(&format!("{verb} {expected}"))
+                )),
+            )
+        }
         _ => Ok(()),
     }
 }

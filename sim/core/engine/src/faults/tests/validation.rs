@@ -5,7 +5,9 @@ use super::*;
 /// Returns the validation error for `faults` in a plan with three voters, one observer and two
 /// clients.
 fn error_of(faults: Vec<Fault>) -> String {
-    validate(&plan(3, 1, 2, faults)).expect_err("the plan is invalid")
+    validate(&plan(3, 1, 2, faults))
+        .expect_err("the plan is invalid")
+        .to_string()
 }
 
 /// A scenario parser needs the entry and part in order to point at the error's location.
@@ -282,7 +284,7 @@ fn invalid_ensembles_are_rejected() {
     let no_voters = error_of(|p| p.ensemble.voters = 0);
     assert_eq!(
         no_voters,
-        "an ensemble needs at least one voter, but 0 of 1 servers vote"
+        "an ensemble needs at least one voter, but 0 of 1 servers vote".into()
     );
     if cfg!(all(
         target_os = "linux",
@@ -294,13 +296,19 @@ fn invalid_ensembles_are_rejected() {
             p.ensemble.real_servers = Some(crate::spec::RealServerSettings::new(release));
             p.ensemble.voters = 1;
         });
-        assert!(lone_voter.contains("a single voter"), "{lone_voter}");
+        assert!(
+            lone_voter.to_string().contains("a single voter"),
+            "{lone_voter}"
+        );
     }
     let hundred = error_of(|p| p.ensemble.voters = 99);
-    assert_eq!(hundred, "the ensemble has 100 servers, and the limit is 21");
+    assert_eq!(
+        hundred,
+        "the ensemble has 100 servers, and the limit is 21".into()
+    );
     assert_eq!(
         error_of(|p| p.ensemble.tick_ms = 0),
-        "`tick` must be greater than zero"
+        "`tick` must be greater than zero".into()
     );
     let groups = |groups: &[&[u8]]| -> Vec<Vec<ServerId>> {
         groups
@@ -325,15 +333,18 @@ fn invalid_ensembles_are_rejected() {
         assert_eq!(validate(&grouped), Err(error.into()));
     }
     let weight = error_of(|p| p.ensemble.weights = [(ServerId(4), 2)].into());
-    assert_eq!(weight, "s4 has a weight, but the voters are s1 to s3");
+    assert_eq!(
+        weight,
+        "s4 has a weight, but the voters are s1 to s3".into()
+    );
     let nothing = error_of(|p| p.ensemble.weights = [1, 2, 3].map(|s| (ServerId(s), 0)).into());
     assert_eq!(
         nothing,
-        "all voters have weight 0, so no quorum is possible"
+        "all voters have weight 0, so no quorum is possible".into()
     );
     let fast = error_of(|p| p.environment.client_link_us = (10, 20));
     assert_eq!(
         fast,
-        "the client link latency starts at 10 µs, but the minimum is 1,000 µs"
+        "the client link latency starts at 10 µs, but the minimum is 1,000 µs".into()
     );
 }

@@ -2,6 +2,7 @@
 
 use super::rules::{AllowedTargets, CheckResult, Scope, require};
 use crate::spec::{Action, HostTarget, Target, is_deletable};
+use zabsim_types::error;
 use zabsim_types::text::quoted;
 
 impl Scope<'_> {
@@ -27,25 +28,20 @@ impl Scope<'_> {
             require(
                 action.host_targets().is_empty() || context.is_sender_a_program,
                 || {
-                    "`after_effects` applies to programs only after one of their disk operations\n\
-                 hint: add a trigger, as in when = { disk = \"sync\", server = \"db\" }"
-                        .into()
+                    error!("`after_effects` applies to programs only after one of their disk operations").hint("add a trigger, as in when = { disk = \"sync\", server = \"db\" }")
                 },
             )?;
         }
         if let Action::Dns { .. } | Action::DnsMissing { .. } = action {
             require(self.plan.deployment.has_dns(), || {
-                format!(
-                    "`{name}` has no effect, because all names are in /etc/hosts\n\
-                     hint: set platform = \"cloud\" or \"kubernetes\""
-                )
+                error!("`{name}` has no effect, because all names are in /etc/hosts")
+                    .hint("set platform = \"cloud\" or \"kubernetes\"")
             })?;
         }
         if let Action::Dns { mode, extra_us, .. } = action {
             require((mode == "slow") == (extra_us.1 > 0), || {
-                "the mode `slow` needs `extra`, and the other modes do not accept it\n\
-                 hint: for example, mode = \"slow\", extra = \"2s\""
-                    .into()
+                error!("the mode `slow` needs `extra`, and the other modes do not accept it")
+                    .hint("for example, mode = \"slow\", extra = \"2s\"")
             })?;
         }
         match action {
@@ -64,7 +60,7 @@ impl Scope<'_> {
                 let is_sender = *target == Target::Sender && context.is_sender_a_program;
                 require(
                     target.is_programs() || *target == Target::All || is_sender,
-                    || format!("`{name}` applies only to programs\nhint: name a program"),
+                    || error!("`{name}` applies only to programs").hint("name a program"),
                 )
             }
             _ => Ok(()),
@@ -75,20 +71,18 @@ impl Scope<'_> {
         self.check_label(label)?;
         let ended = &self.plan.faults[self.labels[label]].action;
         require(ended.lasts(), || {
-            format!(
-                "`{label}` cannot be ended, because `{}` is instantaneous\n\
-                 hint: name a fault that accepts `for`",
+            error!(
+                "`{label}` cannot be ended, because `{}` is instantaneous",
                 ended.key()
             )
+            .hint("name a fault that accepts `for`")
         })
     }
 }
 
 fn check_deleted(path: &str) -> CheckResult {
     require(is_deletable(path), || {
-        format!(
-            "an operator cannot delete {}\nhint: name a node of the application, as in \"/locks/*\"",
-            quoted(path)
-        )
+        error!("an operator cannot delete {}", quoted(path))
+            .hint("name a node of the application, as in \"/locks/*\"")
     })
 }

@@ -5,7 +5,7 @@ use crate::spec::fields::Field;
 use crate::spec::settings::{ENVIRONMENT, SETTINGS};
 use crate::spec::{Ensemble, Environment, Plan};
 use std::collections::BTreeSet;
-use zabsim_types::ServerId;
+use zabsim_types::{ServerId, error};
 
 /// Checks the ensemble's size, tick, weights and quorum groups, and that any real servers can run.
 pub(super) fn check_ensemble(ensemble: &Ensemble) -> CheckResult {
@@ -22,14 +22,14 @@ pub(super) fn check_ensemble(ensemble: &Ensemble) -> CheckResult {
         target_arch = "x86_64",
         target_env = "gnu"
     ));
-    require(!has_real_servers || runs_programs, || {
-        "real servers require Linux on x86-64 with glibc".into()
-    })?;
+    require(
+        !has_real_servers || runs_programs,
+        || "real servers require Linux on x86-64 with glibc",
+    )?;
     let is_zookeeper = has_real_servers && !ensemble.is_opaque();
     require(!is_zookeeper || ensemble.voters > 1 || servers == 1, || {
-        "ZooKeeper does not support observers or joiners with a single voter\n\
-         hint: set `servers = 2` or more"
-            .into()
+        error!("ZooKeeper does not support observers or joiners with a single voter")
+            .hint("set `servers = 2` or more")
     })?;
     require(ensemble.tick_ms <= TICK_MS_MAX, || {
         format!(
@@ -68,9 +68,10 @@ fn check_weights(ensemble: &Ensemble) -> CheckResult {
             .copied()
             .unwrap_or(1)
     };
-    require((1..=ensemble.voters).any(|s| weight(s) > 0), || {
-        "all voters have weight 0, so no quorum is possible".into()
-    })
+    require(
+        (1..=ensemble.voters).any(|s| weight(s) > 0),
+        || "all voters have weight 0, so no quorum is possible",
+    )
 }
 
 /// Checks that every voter is in exactly one quorum group, if there are groups.
@@ -96,9 +97,10 @@ fn check_groups(ensemble: &Ensemble) -> CheckResult {
         .map(ServerId)
         .find(|s| !seen.contains(s));
     match missing {
-        Some(server) if !ensemble.groups.is_empty() => Err(format!(
-            "{server} is not in a quorum group\nhint: put every voter in exactly one group"
-        )),
+        Some(server) if !ensemble.groups.is_empty() => {
+            Err(error!("{server} is not in a quorum group")
+                .hint("put every voter in exactly one group"))
+        }
         _ => Ok(()),
     }
 }

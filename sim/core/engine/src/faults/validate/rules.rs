@@ -2,6 +2,7 @@
 
 use crate::spec::Plan;
 use zabsim_collections::Lookup;
+use zabsim_types::Error;
 
 /// Maximum number of servers in an ensemble.
 pub const SERVERS_MAX: u32 = 21;
@@ -10,11 +11,15 @@ pub const SERVERS_MAX: u32 = 21;
 pub(super) const TICK_MS_MAX: u32 = 3_600_000;
 
 /// The result of one validation step. The error is the message for the user.
-pub(super) type CheckResult = Result<(), String>;
+pub(super) type CheckResult = Result<(), Error>;
 
 /// Fails with the message from `otherwise` unless the condition `holds`.
-pub(super) fn require(holds: bool, otherwise: impl FnOnce() -> String) -> CheckResult {
-    if holds { Ok(()) } else { Err(otherwise()) }
+pub(super) fn require<E: Into<Error>>(holds: bool, otherwise: impl FnOnce() -> E) -> CheckResult {
+    if holds {
+        Ok(())
+    } else {
+        Err(otherwise().into())
+    }
 }
 
 pub(super) fn check_range(what: &str, (min, max): (u64, u64)) -> CheckResult {

@@ -11,6 +11,7 @@ use zabsim_engine::environment::external::ExternalInput;
 use zabsim_engine::environment::host_event::HostEvent;
 use zabsim_machine::{HostId, supervisor};
 use zabsim_programs::{Event as GuestEvent, Output};
+use zabsim_types::Error;
 
 impl Driver<'_> {
     /// Creates a host for each copy of each program. Nothing starts yet. With `images`, Python
@@ -20,7 +21,7 @@ impl Driver<'_> {
         mut specs: Vec<ProgramSpec>,
         images: Option<&Preloads>,
         resources: HostResources,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         // A fault that never heals requires no recovery.
         if !self.simulator.plan.heals_completely() {
             specs.iter_mut().for_each(|it| it.host.health_retries = 0);

@@ -10,6 +10,7 @@ use zabsim_engine::spec::Unsynced;
 use zabsim_machine::HostId;
 use zabsim_machine::supervisor::{Effect, Input, Progress};
 use zabsim_programs::machine_problem;
+use zabsim_types::{Error, error};
 
 impl Driver<'_> {
     /// Passes an input to the supervisor, and performs its effects.
@@ -112,13 +113,13 @@ impl Driver<'_> {
         let copy = host - self.simulator.servers.len();
         let result = match self.launch(host) {
             Ok(()) => Input::Launched(copy),
-            Err(reason) => Input::Exited(copy, failed_start(&reason)),
+            Err(reason) => Input::Exited(copy, failed_start(&reason.to_string())),
         };
         self.supervise(result);
     }
 
     /// Starts the setup command if it has not succeeded yet, and otherwise the program.
-    fn launch(&mut self, host: HostId) -> Result<(), String> {
+    fn launch(&mut self, host: HostId) -> Result<(), Error> {
         self.apply_bit_rot(host);
         let upgraded = present(&mut self.simulator.hosts)
             .prepare_command(
@@ -127,7 +128,7 @@ impl Driver<'_> {
                 &self.simulator.recorder.trace().capture,
             )
             .inspect_err(|it| _ = machine_problem::check_error(it))
-            .map_err(|error| format!("cannot place its files: {error}"))?;
+            .map_err(|error| error!("cannot place its files: {error}"))?;
         self.supervise(Input::Prepared(host - self.simulator.servers.len()));
         if let Some(event) = upgraded {
             self.report(host, event);

@@ -6,9 +6,9 @@ use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
-use zabsim_engine::environment::setup_error::SetupError;
 use zabsim_engine::spec::{FileSource, ProcessSettings};
 use zabsim_types::text::quoted;
+use zabsim_types::{Error, error};
 
 /// Maximum size of a template.
 const TEMPLATE_BYTES_MAX: u64 = 4 << 20;
@@ -163,7 +163,7 @@ pub(crate) fn check_sources(
     owner: &str,
     settings: &ProcessSettings,
     expand: &dyn Fn(&str) -> String,
-) -> Result<Vec<String>, SetupError> {
+) -> Result<Vec<String>, Error> {
     let mut texts = Vec::new();
     for (_, source) in &settings.files {
         let path = source.value();
@@ -172,10 +172,8 @@ pub(crate) fn check_sources(
             _ => template(source, expand),
         };
         texts.extend(text.map_err(|error| {
-            SetupError::new(
-                format!("cannot read {} for {owner}: {error}", quoted(path)),
-                "relative paths start in the directory where zabsim runs",
-            )
+            error!("cannot read {} for {owner}: {error}", quoted(path))
+                .hint("relative paths start in the directory where zabsim runs")
         })?);
     }
     Ok(texts)

@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
-use zabsim_engine::environment::setup_error::SetupError;
 use zabsim_engine::spec::process::{Volume, signal_number};
 use zabsim_engine::spec::{FileSource, ProcessSettings};
 use zabsim_images::Image;
 use zabsim_machine::create_for_host;
 use zabsim_programs::{Launch, Root, empty_directory, machine_problem, remove_directory};
 use zabsim_types::text::quoted;
+use zabsim_types::{Error, error};
 
 /// Docker's default `PATH`.
 const SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -25,7 +25,7 @@ const SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sb
 pub(crate) fn resolve(
     settings: &ProcessSettings,
     expand: &dyn Fn(&str) -> String,
-) -> Result<(Arc<Image>, Vec<String>), SetupError> {
+) -> Result<(Arc<Image>, Vec<String>), Error> {
     let reference = expand(settings.image.as_deref().unwrap_or_default());
     let image = open_image(&reference)?;
     let expanded = |words: &[String]| Vec::from_iter(words.iter().map(|it| expand(it)));
@@ -38,10 +38,10 @@ pub(crate) fn resolve(
         (None, run) => [image.config.entrypoint.clone(), expanded(run)],
     };
     match command.concat() {
-        command if command.is_empty() => Err(SetupError::new(
-            format!("the image {} has no command", quoted(&reference)),
-            "add `run`, or `command` in a Compose file",
-        )),
+        command if command.is_empty() => {
+            Err(error!("the image {} has no command", quoted(&reference))
+                .hint("add `run`, or `command` in a Compose file"))
+        }
         command => Ok((image, command)),
     }
 }
@@ -72,8 +72,11 @@ pub(crate) fn configure(
 ) -> io::Result<()> {
     // The image could be opened when the scenario was loaded.
     let (image, command) = resolve(settings, expand)
-        .inspect_err(|it| machine_problem::report(&format!("{}; {}", it.problem, it.hint)))
-        .map_err(|it| io::Error::other(it.problem))?;
+        .inspect_err(|error| {
+            let hint = error.hint.as_deref().unwrap_or_default();
+            machine_problem::report(&format!("{}; {hint}", error.message));
+        })
+        .map_err(|error| io::Error::other(error.message))?;
     let (config, launch, options) = (&image.config, &mut host.launch, &mut host.options);
     launch.command = command;
     launch

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 use zabsim_engine::environment::real_time;
-use zabsim_engine::environment::setup_error::SetupError;
 use zabsim_images::Image;
 use zabsim_programs::{cache, machine_problem};
 use zabsim_types::text::quoted;
+use zabsim_types::{Error, error};
 
 /// The time between routine checks for damage, as a multiple of the duration of one.
 const CHECK_INTERVAL: u32 = 30;
@@ -19,19 +19,16 @@ fn opened() -> MutexGuard<'static, BTreeMap<String, Arc<Image>>> {
 }
 
 /// Opens an image, and unpacks it if it is not cached.
-pub(crate) fn open_image(reference: &str) -> Result<Arc<Image>, SetupError> {
+pub(crate) fn open_image(reference: &str) -> Result<Arc<Image>, Error> {
     let mut opened = opened();
     if let Some(image) = opened.get(reference) {
         return Ok(Arc::clone(image));
     }
     let cache = cache::subdirectory("images").map_err(|error| {
-        SetupError::new(
-            format!("cannot unpack images in {error}"),
-            "set XDG_CACHE_HOME to another directory",
-        )
+        error!("cannot unpack images in {error}").hint("set XDG_CACHE_HOME to another directory")
     })?;
     let image = zabsim_images::open(reference, &cache)
-        .map_err(|it| SetupError::new(it.problem, it.hint))?;
+        .map_err(|it| Error::from(it.problem).hint(it.hint))?;
     Ok(Arc::clone(
         opened.entry(reference.into()).or_insert(image.into()),
     ))

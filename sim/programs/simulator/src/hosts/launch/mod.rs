@@ -20,13 +20,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
-use zabsim_engine::environment::setup_error::SetupError;
 use zabsim_engine::spec::process::signal_number;
 use zabsim_engine::spec::{
     Action, DEFAULT_NAMESPACE, FileSystem, IpVersions, Plan, Platform, ProcessSettings, Relocation,
 };
 use zabsim_machine::{Disk, Files, Stream};
 use zabsim_programs::{DiskSetup, IpFamily, Launch, Options};
+use zabsim_types::{Error, error};
 
 /// The path at which every host sees its own directory.
 pub(crate) const HOST_DIRECTORY: &str = "/host";
@@ -200,7 +200,7 @@ pub(crate) fn check_placeholders(
     owner: &str,
     texts: &[String],
     placeholders: &[(&str, String)],
-) -> Result<(), SetupError> {
+) -> Result<(), Error> {
     let Some(found) = texts
         .iter()
         .find_map(|text| placeholders::find_unknown(text, placeholders))
@@ -211,13 +211,12 @@ pub(crate) fn check_placeholders(
         .iter()
         .map(|(placeholder, _)| *placeholder)
         .collect();
-    Err(SetupError::new(
-        format!("unknown placeholder {found} for {owner}"),
-        format!(
+    Err(
+        error!("unknown placeholder {found} for {owner}").hint(format!(
             "use one of {}, or write {{lbrace}} for a literal {{",
             known.join(", ")
-        ),
-    ))
+        )),
+    )
 }
 
 /// Expands the placeholders in a command. A relative program path is resolved against `here`, where

@@ -6,8 +6,8 @@ use std::env;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use zabsim_engine::environment::setup_error::SetupError;
 use zabsim_programs::{Error, check_limits, find_command};
+use zabsim_types::error;
 use zabsim_types::text::quoted;
 
 /// Resolves the command `name` to an executable. For a script, also checks that its interpreter
@@ -18,12 +18,10 @@ pub(crate) fn resolve(
     name: &str,
     explicit: &[(String, String)],
     placeholders: &[(&str, String)],
-) -> Result<PathBuf, SetupError> {
+) -> Result<PathBuf, zabsim_types::Error> {
     check_limits().map_err(|error| {
-        SetupError::new(
-            format!("{owner} cannot start: {error}"),
-            "raise the hard limit of your shell, service or container",
-        )
+        error!("{owner} cannot start: {error}")
+            .hint("raise the hard limit of your shell, service or container")
     })?;
     let mut variables = inherited(explicit).iter().chain(explicit);
     let search_path = variables.rfind(|(name, _)| name == "PATH");
@@ -35,28 +33,18 @@ pub(crate) fn resolve(
         expand(name, placeholders),
         env::current_dir().unwrap_or_default(),
     );
-    let explain = |owner: &str, name: &str, error| match error {
-        Error::Missing(..) => SetupError::new(
-            format!(
+    let explain = |owner: &str, name: &str, error| {
+        match error {
+        Error::Missing(..) => error!(
                 "{owner} cannot start: {} is not found on PATH ({search_path})",
                 quoted(name)
-            ),
-            "install it, activate its environment, or specify its path",
-        ),
+            ).hint("install it, activate its environment, or specify its path"),
         Error::Start(path, error) if error.kind() == std::io::ErrorKind::NotFound => {
-            SetupError::new(
-                format!("{owner} cannot start: {} is not found", path.escape_debug()),
-                "there is no such file; install or build it, or run zabsim in the directory that the path starts from",
-            )
+            error!("{owner} cannot start: {} is not found", path.escape_debug()).hint("there is no such file; install or build it, or run zabsim in the directory that the path starts from")
         }
-        Error::Unfit(reason) => SetupError::new(
-            format!("{owner} cannot start: {reason}"),
-            "build it for x86-64 Linux",
-        ),
-        error => SetupError::new(
-            format!("{owner}: {}", error.to_string().escape_debug()),
-            "specify an executable file, or make this one executable with chmod +x",
-        ),
+        Error::Unfit(reason) => error!("{owner} cannot start: {reason}").hint("build it for x86-64 Linux"),
+        error => error!("{owner}: {}", error.to_string().escape_debug()).hint("specify an executable file, or make this one executable with chmod +x"),
+    }
     };
     let find = |owner: &str, name: &str| {
         find_command(name, &search_path, &here).map_err(|error| explain(owner, name, error))

@@ -6,8 +6,8 @@ use regex::{Captures, Regex};
 use std::env;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::LazyLock;
-use zabsim_engine::environment::setup_error::SetupError;
 use zabsim_engine::spec::Relocation;
+use zabsim_types::{Error, error};
 
 /// The placeholder for the host's own address.
 pub(super) const HOST_ADDRESS: &str = "{host.address}";
@@ -100,16 +100,16 @@ impl<'a> Placeholders<'a> {
     }
 
     /// Checks that `text` has no misspelled placeholder. `owner` names the program in the error.
-    pub(crate) fn check(&self, owner: &str, text: &str) -> Result<(), SetupError> {
+    pub(crate) fn check(&self, owner: &str, text: &str) -> Result<(), Error> {
         let mut lists = HOST_LIST
             .captures_iter(text)
             .filter(|found| !found[0].starts_with('$'));
         if let Some(found) = lists.find(|found| self.host_list(found).is_none()) {
             let known: Vec<&str> = self.programs.iter().map(|program| &*program.name).collect();
-            return Err(SetupError::new(
-                format!("unknown program in {{hosts:{}}} for {owner}", &found[1]),
-                format!("the programs are {}", known.join(", ")),
-            ));
+            return Err(
+                error!("unknown program in {{hosts:{}}} for {owner}", &found[1])
+                    .hint(format!("the programs are {}", known.join(", "))),
+            );
         }
         check_placeholders(owner, &[text.to_string()], &self.values)
     }

@@ -14,7 +14,7 @@ use zabsim_engine::environment::host_event::HostEvent;
 use zabsim_engine::spec::Plan;
 use zabsim_engine::spec::limits::Capture;
 use zabsim_machine::HostId;
-use zabsim_types::ProgramId;
+use zabsim_types::{Error, ProgramId, error};
 
 impl Hosts {
     /// Creates a host for each copy of each program. Nothing starts yet.
@@ -24,7 +24,7 @@ impl Hosts {
         seed: u64,
         specs: Vec<ProgramSpec>,
         checkpoint_use: &CheckpointUse,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let (names, owners) = (
             ProgramSpec::all_names(&specs),
             ProgramSpec::machines(&specs),
@@ -32,7 +32,7 @@ impl Hosts {
         let mut programs = Programs::new(specs, seed, plan.deployment.platform);
         for instance in &mut programs.instances {
             instance.security = load_security(&instance.options)
-                .map_err(|error| format!("cannot be started: {}", error.problem))?;
+                .map_err(|error| error!("cannot be started: {}", error.message))?;
         }
         for (number, (name, instance)) in names.iter().zip(&programs.instances).enumerate() {
             let owner = owners[number];
@@ -44,7 +44,7 @@ impl Hosts {
                 ([name, &names[owner]], number as u64),
                 &instance.options,
             );
-            let mut machine = machine.map_err(|error| format!("cannot be started: {error}"))?;
+            let mut machine = machine.map_err(|error| error!("cannot be started: {error}"))?;
             machine.options.has_neighbors = owners.iter().filter(|it| **it == owner).count() > 1;
             self.add(
                 name.clone(),

@@ -2,13 +2,13 @@
 
 use crate::spec::HostOptions;
 use std::time::Duration;
-use zabsim_engine::environment::setup_error::SetupError;
 use zabsim_security::Security;
+use zabsim_types::Error;
 
 /// Loads the program's security settings. Relative paths are resolved against zabsim's working
 /// directory.
-pub(crate) fn load_security(options: &HostOptions) -> Result<Security, SetupError> {
+pub(crate) fn load_security(options: &HostOptions) -> Result<Security, Error> {
     // Each connection takes the time from its server's clock.
     Security::load_simulated(&options.security, Duration::ZERO)
-        .map_err(|error| SetupError::new(error.problem, error.hint))
+        .map_err(|error| Error::from(error.problem).hint(error.hint))
 }

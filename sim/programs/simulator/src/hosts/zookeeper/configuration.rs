@@ -18,6 +18,7 @@ use std::{env, fs, io};
 use zabsim_engine::spec::{Plan, ProcessSettings, RealServerSettings, Relocation, streams};
 use zabsim_machine::Stream;
 use zabsim_types::access::OPTIONAL_PROVIDERS;
+use zabsim_types::{Error, error};
 
 /// Creates the servers' hosts below `root`, each with its configuration and versions. `run`
 /// executes a training run if the JVM's class archive must be built.
@@ -27,7 +28,7 @@ pub(crate) fn server_hosts(
     seed: u64,
     root: &Path,
     run: RunOnce,
-) -> Result<Vec<(Host, Vec<ProcessSettings>)>, String> {
+) -> Result<Vec<(Host, Vec<ProcessSettings>)>, Error> {
     let here = env::current_dir().unwrap_or_default();
     let (mut all_versions, mut commands) = (Vec::new(), BTreeMap::new());
     for id in 1..=plan.ensemble.servers() {
@@ -83,7 +84,7 @@ pub(crate) fn server_hosts(
         Ok((host, versions))
     };
     let hosts: io::Result<_> = all_versions.into_iter().enumerate().map(create).collect();
-    hosts.map_err(|error| format!("cannot write their directories: {error}"))
+    hosts.map_err(|error| error!("cannot write their directories: {error}"))
 }
 
 /// Prepares the next start of the server with the zero-based index `server`, at `address`.
@@ -250,7 +251,7 @@ fn release_command(
     class_path: &str,
     home: &Path,
     run: RunOnce,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, Error> {
     let mut argv = java_command(plan, class_path);
     // The class archive must be made by the same Java that the servers use.
     if let Some(java) = executable(settings).map_err(|error| error.to_string())? {

@@ -6,8 +6,8 @@ use crate::hosts::launch::{check_placeholders, expand, files, image, resolve};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 use zabsim_collections::CompactSort;
-use zabsim_engine::environment::setup_error::SetupError;
 use zabsim_engine::spec::{ProcessSettings, RealServerSettings};
+use zabsim_types::{Error, error};
 
 /// Checks that the real servers' program and class path exist, and that zabsim supports their
 /// settings.
@@ -15,7 +15,7 @@ use zabsim_engine::spec::{ProcessSettings, RealServerSettings};
 /// # Errors
 ///
 /// Returns a message that names what is missing and explains how to fix it.
-pub fn find_servers(settings: &RealServerSettings) -> Result<(), String> {
+pub fn find_servers(settings: &RealServerSettings) -> Result<(), Error> {
     super::unobservable::check_settings(settings)?;
     let here = env::current_dir().unwrap_or_default();
     let values = placeholders(&here, 0);
@@ -25,7 +25,7 @@ pub fn find_servers(settings: &RealServerSettings) -> Result<(), String> {
             let class_path = resolve_class_path(home, &here)?;
             let is_missing = |part: &&str| !part.ends_with('*') && !Path::new(part).exists();
             if let Some(part) = class_path.split(':').find(is_missing) {
-                return Err(format!(
+                return Err(error!(
                     "cannot find {part}, which is on the servers' class path"
                 ));
             }
@@ -34,9 +34,8 @@ pub fn find_servers(settings: &RealServerSettings) -> Result<(), String> {
             && !settings.configuration.is_empty()
             && !uses_own_directory(&version)
         {
-            return Err("the servers' image does not read `configuration`\n\
-                hint: use the image's own variables, or pass {configuration} in `run`"
-                .into());
+            return Err(error!("the servers' image does not read `configuration`")
+                .hint("use the image's own variables, or pass {configuration} in `run`"));
         }
         let check = || {
             let mut texts = files::check_sources(SERVERS_NAME, &version, expand)?;
@@ -53,7 +52,7 @@ pub fn find_servers(settings: &RealServerSettings) -> Result<(), String> {
 const SERVERS_NAME: &str = "the servers";
 
 /// Returns the executables on this machine that the servers start.
-pub(crate) fn executables(settings: &RealServerSettings) -> Result<Vec<PathBuf>, SetupError> {
+pub(crate) fn executables(settings: &RealServerSettings) -> Result<Vec<PathBuf>, Error> {
     settings
         .all_versions()
         .iter()
@@ -63,7 +62,7 @@ pub(crate) fn executables(settings: &RealServerSettings) -> Result<Vec<PathBuf>,
 
 /// Returns the executable that the first server would start. Returns `None` if it is in an image,
 /// or in the server's own directory, which does not exist yet.
-pub(super) fn executable(settings: &ProcessSettings) -> Result<Option<PathBuf>, SetupError> {
+pub(super) fn executable(settings: &ProcessSettings) -> Result<Option<PathBuf>, Error> {
     let name = match settings.zookeeper {
         Some(_) => "java",
         None => settings.command().first().map_or("", String::as_str),
@@ -87,7 +86,7 @@ pub(super) fn executable(settings: &ProcessSettings) -> Result<Option<PathBuf>, 
 
 /// Resolves `home`, which is a directory, a class path or a version number, to a class path.
 /// Relative paths are resolved against `here`.
-pub(super) fn resolve_class_path(home: &str, here: &Path) -> Result<String, String> {
+pub(super) fn resolve_class_path(home: &str, here: &Path) -> Result<String, Error> {
     if let Some(found) = class_path(home, here) {
         return Ok(found);
     }
@@ -95,14 +94,15 @@ pub(super) fn resolve_class_path(home: &str, here: &Path) -> Result<String, Stri
     if home.split('.').count() == 3 && home.split('.').all(is_number) {
         return find_installed_version(home, here);
     }
-    Err(format!(
-        "cannot find ZooKeeper's JAR in {home} or {home}/lib\nhint: specify an unpacked release, a class path, or a version"
-    ))
+    Err(
+        error!("cannot find ZooKeeper's JAR in {home} or {home}/lib")
+            .hint("specify an unpacked release, a class path, or a version"),
+    )
 }
 
 /// Finds a release that is unpacked in `here` or `/opt`, or installed from Debian's package.
 /// Nothing is downloaded.
-fn find_installed_version(version: &str, here: &Path) -> Result<String, String> {
+fn find_installed_version(version: &str, here: &Path) -> Result<String, Error> {
     let unpacked = format!("apache-zookeeper-{version}-bin");
     let debian = PathBuf::from("/usr/share/java");
     let is_in_debian = debian.join(format!("zookeeper-{version}.jar")).exists();
@@ -112,10 +112,8 @@ fn find_installed_version(version: &str, here: &Path) -> Result<String, String> 
         .chain(is_in_debian.then_some(debian));
     let found = directories.find_map(|directory| class_path(directory.to_str()?, here));
     found.ok_or_else(|| {
-        format!(
-            "ZooKeeper {version} was not found in ./{unpacked}, /opt or /usr/share/java\nhint: unpack \
-             https://archive.apache.org/dist/zookeeper/zookeeper-{version}/{unpacked}.tar.gz here, or specify its directory"
-        )
+        error!("ZooKeeper {version} was not found in ./{unpacked}, /opt or /usr/share/java").hint(format!("unpack \
+             https://archive.apache.org/dist/zookeeper/zookeeper-{version}/{unpacked}.tar.gz here, or specify its directory"))
     })
 }
 
@@ -190,7 +188,7 @@ mod tests {
             (ServerProgram::ZooKeeper("no.jar".to_string()), "/no.jar,"),
         ] {
             let message = find(program).unwrap_err();
-            assert!(message.contains(name), "{message}");
+            assert!(message.to_string().contains(name), "{message}");
         }
     }
 
@@ -205,7 +203,7 @@ mod tests {
         assert_eq!(found, Ok(jar.display().to_string()));
         let missing = resolve_class_path("9.8.6", directory.path()).unwrap_err();
         let file = "zookeeper-9.8.6/apache-zookeeper-9.8.6-bin.tar.gz";
-        assert!(missing.contains(file), "{missing}");
+        assert!(missing.to_string().contains(file), "{missing}");
     }
 
     #[test]

@@ -13,9 +13,9 @@ use zabsim_engine::environment::release::Release;
 use zabsim_engine::simulator::servers::Servers;
 use zabsim_engine::spec::{Plan, RealServerSettings};
 use zabsim_model::CommittedTxn;
-use zabsim_types::Zxid;
 use zabsim_types::run::CheckKind::Sanitizers;
 use zabsim_types::run::{CheckReport, Class, Finding};
+use zabsim_types::{Error, Zxid, error};
 
 impl Hosts {
     pub(crate) fn observed(&mut self, server: usize) -> &mut ObservedServer {
@@ -35,12 +35,12 @@ impl Hosts {
         seed: u64,
         resources: &HostResources,
         run: RunOnce,
-    ) -> Result<Hosts, String> {
+    ) -> Result<Hosts, Error> {
         let mut hosts = Hosts::new(plan, seed, resources)?;
         hosts.ensemble.ports = ZabPorts::of(spec);
         hosts.ensemble.release = oldest_release(spec);
         let machines = server_hosts(plan, spec, seed, hosts.directory.path(), run);
-        let machines = machines.map_err(|failure| format!("cannot be started: {failure}"))?;
+        let machines = machines.map_err(|failure| error!("cannot be started: {failure}"))?;
         if let ([(only, _)], true) = (&machines[..], spec.speaks_zab) {
             hosts.ensemble.standalone_log = Some(LogFiles::new(&only.launch.folder));
         }
@@ -113,7 +113,7 @@ impl Hosts {
     pub(crate) fn read_standalone_log(
         &mut self,
         read: impl FnOnce(&mut LogFiles) -> io::Result<Vec<CommittedTxn>>,
-    ) -> Option<Result<Vec<CommittedTxn>, String>> {
+    ) -> Option<Result<Vec<CommittedTxn>, Error>> {
         let mut log = self.ensemble.standalone_log.clone()?;
         let read = || (read(&mut log).map_err(|error| error.to_string()), log);
         let (result, log) = self
@@ -122,7 +122,7 @@ impl Hosts {
             .tape
             .exchange("standalone log", read)?;
         self.ensemble.standalone_log = Some(log);
-        Some(result)
+        Some(result.map_err(Error::from))
     }
 
     /// Takes the output of the real servers, keyed by file name.

@@ -2,6 +2,7 @@
 //! false violations. With `zab = false`, zabsim does not observe the log.
 
 use zabsim_engine::spec::RealServerSettings;
+use zabsim_types::{Error, error};
 
 /// The rejected settings, as (name, value, what the setting prevents zabsim from doing).
 const UNOBSERVABLE: [(&str, &str, &str); 3] = [
@@ -16,15 +17,15 @@ const UNOBSERVABLE: [(&str, &str, &str); 3] = [
 
 /// Fails if the servers use ZAB and have a setting from `UNOBSERVABLE`, either in their
 /// `configuration` or as a Java system property in their environment.
-pub(super) fn check_settings(servers: &RealServerSettings) -> Result<(), String> {
+pub(super) fn check_settings(servers: &RealServerSettings) -> Result<(), Error> {
     let is_set = |name: &str, value: &str| {
         (servers.property(name)).is_some_and(|it| it.eq_ignore_ascii_case(value))
     };
     match (UNOBSERVABLE.iter()).find(|(name, value, _)| servers.speaks_zab && is_set(name, value)) {
-        Some((name, value, prevented)) => Err(format!(
-            "with {name}={value}, zabsim cannot {prevented}\n\
-             hint: remove the setting, or set `zab = false` in [server] to check only the responses"
-        )),
+        Some((name, value, prevented)) => Err(error!(
+            "with {name}={value}, zabsim cannot {prevented}"
+        )
+        .hint("remove the setting, or set `zab = false` in [server] to check only the responses")),
         None => Ok(()),
     }
 }
@@ -49,7 +50,10 @@ mod tests {
         ] {
             let mut servers = servers_with(name, value);
             let error = check_settings(&servers).expect_err(name);
-            assert!(error.starts_with(&format!("with {name}=")), "{error}");
+            assert!(
+                error.to_string().starts_with(&format!("with {name}=")),
+                "{error}"
+            );
             servers.speaks_zab = false;
             assert_eq!(check_settings(&servers), Ok(()));
         }
