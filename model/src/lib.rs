@@ -56,7 +56,7 @@ pub use zabsim_histories::linear;
 /// Reads and checks histories that other tools wrote.
 pub mod intake {
     pub use zabsim_histories::intake::*;
-    pub use zabsim_verdicts as verdict;
+    pub use zabsim_histories::verdict;
 }
 
 pub use checks::{Options, Staleness, check_all};

@@ -2,7 +2,7 @@
 //! receives with the recording.
 //!
 //! Every replay uses this interpreter. The backends for the client library and for raw frames are
-//! in `zabsim-conformance`, because the model must not depend on the client, the wire codec or the
+//! in `zabsim-live`, because the model must not depend on the client, the wire codec or the
 //! servers.
 
 use super::compare::{Comparison, Mismatch};

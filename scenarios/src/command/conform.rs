@@ -6,7 +6,7 @@ use super::input::Input;
 use super::{Output, USAGE};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use zabsim_conformance::{OnEnsemble, OnServers, Placement, RealServers, run_on_ensemble};
+use zabsim_live::conformance::{OnEnsemble, OnServers, Placement, RealServers, run_on_ensemble};
 use zabsim_model::conformance::{Case, Outcome, Request, parse_each, run_on_model};
 use zabsim_model::intake::InputError;
 use zabsim_model::intake::source::Source;

@@ -3,7 +3,7 @@
 use super::Output;
 use serde_json::Value;
 use std::net::SocketAddr;
-use zabsim_serve::http::send_command;
+use zabsim_live::serve::http::send_command;
 use zabsim_types::run::HOLDERS_NOT_JUDGED;
 use zabsim_types::{Error, error};
 

@@ -4,7 +4,7 @@ use super::{Output, options};
 use std::ffi::OsString;
 use std::path::PathBuf;
 use zabsim_format::library;
-use zabsim_load::{self as load, Setup, Statistics};
+use zabsim_live::load::{self as load, Setup, Statistics};
 use zabsim_runner::run::{programs_of, shell_word};
 use zabsim_simulator::parse_seed;
 use zabsim_support::servers;

@@ -10,12 +10,12 @@ use std::time::Duration;
 use zabsim_campaign::stop::Stop;
 use zabsim_datadir::{Directory, recover};
 use zabsim_model::InitialTree;
-use zabsim_proxy::faults::Command;
-use zabsim_proxy::history::Recorder;
-use zabsim_proxy::proxy::Proxy;
+use zabsim_live::proxy::faults::Command;
+use zabsim_live::proxy::history::Recorder;
+use zabsim_live::proxy::relay::Proxy;
 use zabsim_runner::run::shell_word;
 use zabsim_security::{Relay, Stream};
-use zabsim_serve::http::{self, Rejection};
+use zabsim_live::serve::http::{self, Rejection};
 use zabsim_support::{clock, servers};
 use zabsim_types::{Error, error};
 
@@ -184,7 +184,7 @@ fn existing_tree(
         None => Ok(Stream::plain(socket)),
     };
     let Some(path) = &arguments.tree else {
-        let tree = zabsim_load::read_tree(servers, &secure, &|| stop.is_set())?;
+        let tree = zabsim_live::load::read_tree(servers, &secure, &|| stop.is_set())?;
         if tree.is_some() {
             output.note(
                 "clients cannot identify containers or TTL nodes, so `check` accepts the removal \
@@ -200,7 +200,7 @@ fn existing_tree(
     // Warn if the copied directory is behind the servers. Skip this check if `last_zxid` fails,
     // because the servers may reject an anonymous session.
     let copied = recovered.tree.zxid();
-    if let Ok(current) = zabsim_load::last_zxid(servers, &secure, &|| stop.is_set())
+    if let Ok(current) = zabsim_live::load::last_zxid(servers, &secure, &|| stop.is_set())
         && current.0 > copied.0 + 1
     {
         output.warning(&format!(

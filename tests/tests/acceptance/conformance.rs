@@ -5,7 +5,7 @@
 
 use std::fs;
 use std::io::Write;
-use zabsim_conformance::{OnEnsemble, Placement, run_on_ensemble, run_over_tcp};
+use zabsim_live::conformance::{OnEnsemble, Placement, run_on_ensemble, run_over_tcp};
 use zabsim_model::conformance::{Case, parse};
 use zabsim_tests::{Ran, spread, zabsim};
 

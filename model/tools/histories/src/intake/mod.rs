@@ -53,7 +53,7 @@ pub use error::{InputError, json_error_message};
 pub use keys::part_keys;
 pub use pairs::Pairs;
 pub use transactions::{doubtful_initial_values, inferred_initial_values};
-// Internals that `zabsim-verdicts` uses to explain violations.
+// Internals that `verdict` uses to explain violations.
 #[doc(hidden)]
 pub use {
     entry::{brief, name},
