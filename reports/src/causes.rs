@@ -28,8 +28,8 @@ pub(crate) fn likely_cause(report: &RunReport, violation: &Violation) -> Option<
 /// Returns the reason that a failed program's output gave, if an earlier start printed the same line
 /// and kept running until a fault stopped it.
 pub(crate) fn routine_reason(report: &RunReport) -> Option<String> {
-    let mut context = cause(report).context;
-    let (process, reason) = (context.remove("process")?, context.remove("reason")?);
+    let cause = cause(report);
+    let (process, reason) = (cause.process?, cause.reason?);
     let own = Vec::from_iter(report.timeline.iter().filter(|it| it.who == process));
     let lives = own.split(|it| it.event() == TimelineEvent::ProgramStarted);
     let is_fault = |at: Time| report.faults.iter().any(|it| it.at_ms == at.as_ms());
@@ -181,7 +181,7 @@ mod tests {
         let mut report = crate::text::tests::report();
         crate::text::tests::load_with_verdict(&mut report, verdict, false);
         (report.timeline, report.violation) = (timeline.to_vec(), Some(violation.clone()));
-        report.set_cause(Cause::new("any").about("/l"));
+        report.set_cause(Cause::new("any".into()).about("/l"));
         likely_cause(&report, &violation)
     }
 

@@ -7,7 +7,6 @@ use crate::fault_names::named;
 use crate::hosts::lanes::client_name;
 use crate::lead_up::{ClientHistory, LeadUp, decisive_ms, lead_up};
 use crate::server_status::{ServerStatus, StateCursor};
-use crate::simplify::{format_operation, simplify};
 use crate::text::unexercised_parts;
 use crate::timeline::PREEMPTIONS_MAX;
 use crate::violation::{
@@ -16,9 +15,11 @@ use crate::violation::{
 use crate::{leader_terms, visible};
 use std::fmt::Write;
 use zabsim_types::Time;
+use zabsim_types::cause::Code;
 use zabsim_types::facts::{Facts, writes_at};
 use zabsim_types::recording::{Evidence, FaultSpan, Lane, Operation, Recording};
 use zabsim_types::run::{CheckKind, RunReport, TimelineEntry, Topic, Verdict, Violation};
+use zabsim_types::simplify::{format_operation, simplify};
 use zabsim_types::stack_traces::names_error;
 use zabsim_types::text::by_name;
 use zabsim_types::timeline::TimelineEvent;
@@ -238,7 +239,7 @@ fn describe_violation(report: &RunReport, violation: &Violation, out: &mut Strin
     let message = violation.message.trim_end_matches('.');
     let text = visible(sentence(report, violation).trim_end_matches('.'));
     match report.verdict {
-        Verdict::Crashed if cause(report).code == "test-panicked" => {
+        Verdict::Crashed if cause(report).code == Code::TestPanicked => {
             push_line(out, &format!("At {violation_time}, {text}."));
         }
         Verdict::Crashed => push_line(

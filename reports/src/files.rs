@@ -8,8 +8,7 @@ use std::path::{Path, PathBuf};
 use zabsim_types::run::RunReport;
 use zabsim_types::write_error;
 
-/// The maximum size of a `run.json` that is written or read. A busy ten-minute run has about 7 MB.
-pub const RUN_BYTES_MAX: u64 = 256 << 20;
+pub use zabsim_store::run::RUN_BYTES_MAX;
 
 /// Why a run could not be saved.
 #[derive(Debug)]

@@ -40,9 +40,7 @@ mod page;
 mod reproduce;
 mod server_status;
 mod shiviz;
-mod simplify;
 mod sqlite;
-mod stored;
 #[cfg(test)]
 mod test_recordings;
 mod text;
@@ -68,7 +66,6 @@ pub use page::{RunPage, partial_run_page, run_page, run_page_with_warnings, trim
 pub use reproduce::{seed, typed};
 pub use shiviz::{SHIVIZ_PARSER, shiviz};
 pub use sqlite::{RunId, RunRow, Tables, ViolationRow, sqlite};
-pub use stored::upgrade;
 pub use text::{RECORD, render, render_without_hints};
 pub use timeline::excerpt::timeline_excerpt;
 pub use violation::{facts, failed_check_command, in_words, reason};

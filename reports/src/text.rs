@@ -6,6 +6,7 @@ use crate::violation::{cause, failed_check_command, failed_process, sentence, ti
 use crate::{downtime, timeline, visible};
 use std::fmt::Write;
 use zabsim_types::behavior::title;
+use zabsim_types::cause::Code;
 use zabsim_types::run::{
     CheckKind, CheckReport, HOLDERS_NOT_JUDGED, RunReport, TimelineEntry, Topic, Verdict,
     checks_holders,
@@ -395,7 +396,7 @@ fn describe_verdict(report: &RunReport) -> String {
     let unchecked_liveness =
         liveness.filter(|check| report.verdict == Verdict::Pass && check.examined == 0);
     let is_program_failure = report.violates(CheckKind::Program);
-    let is_vacant = cause(report).code == "vacant";
+    let is_vacant = cause(report).code == Code::Vacant;
     if fails_by_expectation(report) {
         return "FAIL: the run is not what this scenario expects".to_string();
     }
@@ -576,7 +577,7 @@ pub(crate) mod tests {
     #[test]
     fn a_failing_run_shows_its_verdict_and_timeline() {
         let mut report = report();
-        crate::stored::upgrade(&mut report);
+        zabsim_store::run::upgrade(&mut report);
         insta::assert_snapshot!(render(&report, Detail::Short));
     }
 

@@ -1,13 +1,14 @@
 //! Describes a run's violation for reports. The descriptions prefer the violation's typed `Cause`,
 //! and fall back to its message.
 
-use crate::simplify::simplify;
-use crate::stored;
+use zabsim_store::run as stored;
 use zabsim_types::Time;
 use zabsim_types::cause::Cause;
+use zabsim_types::cause::Code;
 use zabsim_types::facts::{Facts, facts_of};
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
 use zabsim_types::run::{CheckKind, RunReport, Topic, Verdict, Violation};
+use zabsim_types::simplify::simplify;
 use zabsim_types::timeline::TimelineEvent;
 
 /// Returns the run's cause, or a reconstruction if an earlier release stored the run.
@@ -35,7 +36,7 @@ pub(crate) fn is_self_explanatory(report: &RunReport) -> bool {
 
 /// Returns the name of the process that violated the `program` check.
 pub(crate) fn failed_process(report: &RunReport) -> Option<String> {
-    cause(report).context.remove("process")
+    cause(report).process
 }
 
 /// Returns the name of the violated property, if the run failed because a check command did.
@@ -90,7 +91,7 @@ pub fn reason(report: &RunReport) -> String {
             let waiting = cause.presentation().waiting;
             let Some(first) = waiting
                 .first()
-                .filter(|_| cause.code != "waits-for-own-node")
+                .filter(|_| cause.code != Code::WaitsForOwnNode)
             else {
                 return waits(report, &violation.message).swap_remove(0);
             };
@@ -108,6 +109,9 @@ pub fn reason(report: &RunReport) -> String {
         None => report.unmet.join("; "),
     }
 }
+
+#[cfg(test)]
+mod stored_tests;
 
 #[cfg(test)]
 mod tests {

@@ -169,6 +169,7 @@ fn failing_scenario() -> Scenario {
             target: Target::Random(3),
         },
         lasts_us: None,
+        aim: None,
     });
     scenario
 }

@@ -6,6 +6,8 @@
     reason = "the build script reads Cargo's variables, which no run depends on"
 )]
 
+use fnv::FnvHasher;
+use std::hash::Hasher;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
@@ -122,16 +124,14 @@ fn collect_sources(path: &Path, files: &mut Vec<PathBuf>) {
 
 /// FNV-1a of the files' names and contents.
 fn hash(workspace: &Path, files: &[PathBuf]) -> u64 {
-    let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
+    let mut hasher = FnvHasher::default();
     for file in files {
         let name = file.strip_prefix(workspace).unwrap_or(file);
         let content = fs::read(file).expect("the source is readable");
         let name = name.to_string_lossy();
-        for byte in name.bytes().chain([0]).chain(content).chain([0]) {
-            hash = (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
-        }
+        hasher.write(&[name.as_bytes(), &content, &[]].join(&0));
     }
-    hash
+    hasher.finish()
 }
 
 // `tests/build_script.rs` runs these tests.
@@ -143,9 +143,9 @@ mod tests {
     fn embedded_data_counts_as_source() {
         let runner = Path::new(env!("CARGO_MANIFEST_DIR"));
         let mut files = Vec::new();
-        collect_sources(&runner.join("src"), &mut files);
+        collect_sources(&runner.join("../store/src"), &mut files);
         collect_sources(&runner.join("../workloads/src"), &mut files);
-        for name in ["superset/tables.sql", "stored/messages.tsv"] {
+        for name in ["superset/tables.sql", "fingerprint/messages.tsv"] {
             assert!(files.iter().any(|file| file.ends_with(name)), "{name}");
         }
     }

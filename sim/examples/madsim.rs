@@ -32,7 +32,7 @@ fn main() {
         }
     }
 
-    zabsim::check(1..=3, |sim| async move {
+    zabsim::simulate(1..=3, |sim| async move {
         let admin = sim.connect().await;
         let created = admin.create("/counter", "", CreateMode::Persistent).await;
         created.expect("the ensemble is healthy");
@@ -53,6 +53,7 @@ fn main() {
         let (_, stat) = reader.get_data("/counter").await.expect("the node exists");
         assert_eq!(stat.version, 20);
         println!("the counter reached 20 at {}", sim.now());
+        Ok(())
     });
 }
 

@@ -158,7 +158,7 @@ fn was_read(result: &Evaluation) -> bool {
         .failures
         .iter()
         .map(|failure| &failure.diagnosis.cause.code);
-    result.examined > 0 && codes.all(|code| code != "unreadable")
+    result.examined > 0 && codes.all(|code| code.name() != "unreadable")
 }
 
 /// Parses and checks the output of an assertion SDK.

@@ -17,6 +17,7 @@ use zabsim_collections::CompactSort;
 use zabsim_guarantees::history::{Call, History, Outcome};
 use zabsim_guarantees::{CommittedLog, describe_call};
 use zabsim_types::cause::Cause;
+use zabsim_types::cause::Code;
 use zabsim_types::text::{self, Difference, short};
 use zabsim_types::{
     AddWatchMode, CallId, ErrorCode, HistoryKind, Op, OpResult, ProcessId, Reply, SessionChange,
@@ -254,7 +255,7 @@ impl ConflictContext<'_, '_> {
                     "a client received {kind} for {path} at zxid {zxid}, but that transaction \
                      made no such change{qualifier}"
                 );
-                let cause = Cause::new("event-fits-no-log")
+                let cause = Cause::new(Code::EventFitsNoLog)
                     .about((path, zxid))
                     .with("event", kind);
                 (
@@ -272,7 +273,7 @@ impl ConflictContext<'_, '_> {
                     "a client that watched {path} observed states after {zxid}, but never \
                      received {kind}{qualifier}"
                 );
-                let cause = Cause::new("event-missing-in-every-log")
+                let cause = Cause::new(Code::EventMissingInEveryLog)
                     .about((path, zxid))
                     .with("event", kind);
                 (
@@ -286,7 +287,7 @@ impl ConflictContext<'_, '_> {
                      it"
                 );
                 (
-                    Cause::new("session-never-created").about((session, zxid)),
+                    Cause::new(Code::SessionNeverCreated).about((session, zxid)),
                     conflict("write-order", sentence, Vec::new(), Vec::new()),
                 )
             }
@@ -296,7 +297,7 @@ impl ConflictContext<'_, '_> {
                      session creation or close explains its effects{qualifier}"
                 );
                 (
-                    Cause::new("transaction-without-request").about(zxid),
+                    Cause::new(Code::TransactionWithoutRequest).about(zxid),
                     conflict(
                         "write-order",
                         sentence,
@@ -392,7 +393,7 @@ impl ConflictContext<'_, '_> {
                 differences,
                 prefix: 0,
             },
-            cause: Cause::new("result-fits-no-log").about((call, call.zxid, gap_zxid)),
+            cause: Cause::new(Code::ResultFitsNoLog).about((call, call.zxid, gap_zxid)),
             sentence_parts: SentenceParts { caveat, references },
         }
     }

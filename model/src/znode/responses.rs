@@ -15,6 +15,7 @@
 use super::conflict::{Conflict, ConflictContext, DiagnosedConflict};
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_guarantees::history::Step;
+use zabsim_types::cause::Code;
 use zabsim_types::cause::{Cause, Diagnosis};
 use zabsim_types::{
     HistoryKind, Op, ProcessId, SessionChange, SessionId, WatchEvent, Zxid, diagnosis,
@@ -77,7 +78,7 @@ impl ConflictContext<'_, '_> {
                 prefix: before.count() as u64,
             };
             return Some(
-                conflict.with_cause(Cause::new("resumed-other-session").about((
+                conflict.with_cause(Cause::new(Code::ResumedOtherSession).about((
                     event.process,
                     previous.map(|(requested, _)| requested),
                     session,
@@ -103,7 +104,7 @@ impl ConflictContext<'_, '_> {
         let zxid = pair[0].0;
         let sentence = format!("two updates both returned zxid {zxid}");
         let conflict = self.describe_update_pair([pair[0].1, pair[1].1], sentence, zxid);
-        Some(conflict.with_cause(Cause::new("replies-share-zxid").about(zxid)))
+        Some(conflict.with_cause(Cause::new(Code::RepliesShareZxid).about(zxid)))
     }
 
     fn find_real_time_violation(self, updates: &[(Zxid, u32)]) -> Option<DiagnosedConflict> {
@@ -120,7 +121,7 @@ impl ConflictContext<'_, '_> {
                     );
                     let conflict = self.describe_update_pair([at, other], sentence, before);
                     return Some(conflict.with_cause(
-                        Cause::new("replies-against-real-time").about((zxid, before)),
+                        Cause::new(Code::RepliesAgainstRealTime).about((zxid, before)),
                     ));
                 }
                 Some((_, other)) if call.invoked <= calls[other as usize].invoked => {}
@@ -240,24 +241,21 @@ impl<'a> Observed<'a> {
         if state >= zxid {
             return Some((
                 place,
-                diagnosis!("event-after-reply", "after a reply with zxid {state}").about(state),
+                diagnosis!(EventAfterReply, "after a reply with zxid {state}").about(state),
             ));
         }
         let (last, place) = self.events.last()?;
         if self.latest > zxid {
             let (kind, path, latest) = (last.kind, &last.path, self.latest);
-            let what = diagnosis!(
-                "events-out-of-order",
-                "after {kind} for {path} at zxid {latest}"
-            )
-            .about((path, latest))
-            .with("earlier", kind);
+            let what = diagnosis!(EventsOutOfOrder, "after {kind} for {path} at zxid {latest}")
+                .about((path, latest))
+                .with("earlier", kind);
             return Some((*place, what));
         }
         let same = |(other, _): &&(&WatchEvent, u32)| *other == event;
         let again = self.events.iter().find(same)?;
         (self.latest == zxid && !self.has_persistent_watch)
-            .then(|| (again.1, diagnosis!("event-repeated", "twice")))
+            .then(|| (again.1, diagnosis!(EventRepeated, "twice")))
     }
 }
 

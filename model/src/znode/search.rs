@@ -28,7 +28,7 @@ use unchanged::UnchangedSpans;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_guarantees::history::History;
 use zabsim_guarantees::{
-    CommittedTxn, Fnv, Mark, TxnKind, backtracking, could_return, is_result, write_with_permissions,
+    CommittedTxn, Mark, TxnKind, WordHasher, could_return, is_result, write_with_permissions,
 };
 use zabsim_types::{OpResult, SessionId, Xid, ZPath, Zxid};
 
@@ -456,7 +456,7 @@ impl<'h, 'a> Search<'h, 'a> {
     /// Restores `choice` and takes its next alternative.
     fn roll_back(&mut self, mut choice: Choice) -> State {
         self.has_backtracked = true;
-        backtracking::roll_back_to(&mut self.model, choice.model);
+        self.model.roll_back_to(choice.model);
         self.txns.truncate(choice.txns);
         self.undo_choices(choice.txns);
         let next = choice
@@ -481,10 +481,10 @@ impl<'h, 'a> Search<'h, 'a> {
         if self.lookahead.is_none() || self.lenient {
             return;
         }
-        backtracking::keep_journal(&mut self.model);
+        self.model.keep_journal();
         self.choices.push(Choice {
             before: *state,
-            model: backtracking::mark(&self.model),
+            model: self.model.mark(),
             txns: self.txns.len(),
             rest,
         });
@@ -541,8 +541,8 @@ impl<'h, 'a> Search<'h, 'a> {
 
     /// A hash of everything that determines the rest of the search.
     fn digest(&self, state: &State) -> u64 {
-        let mut hasher = Fnv::default();
-        backtracking::state_digest(&self.model).hash(&mut hasher);
+        let mut hasher = WordHasher::default();
+        self.model.digest().hash(&mut hasher);
         // `sweepable` affects the search only while a failed container removal is still possible.
         let swept = state.at.0 - state.sweepable.0 <= SWEEP_RACE;
         let swept = swept.then_some(state.sweepable);
@@ -654,7 +654,7 @@ impl<'h, 'a> Search<'h, 'a> {
             write_with_permissions(&mut self.model, self.history, call, stamp, matches_reply);
         let is_match = matches_reply(&result);
         let what = effect(call.op(), observed);
-        if backtracking::has_sweepable(&self.model) {
+        if self.model.has_sweepable() {
             state.sweepable = zxid;
         }
         self.push(stamp, call.xid, what);

@@ -11,6 +11,7 @@ use crate::checks::{Diagnosed, Options, Report};
 use std::cell::OnceCell;
 use zabsim_guarantees::{CommittedLog, CommittedTxn, diagnose, without_cause};
 use zabsim_types::cause::Cause;
+use zabsim_types::cause::Code;
 use zabsim_types::run::Violation;
 use zabsim_types::{HistoryEvent, HistoryKind, ZPath};
 
@@ -153,7 +154,7 @@ impl Case<'_, '_> {
             _ => None,
         };
         filled.cause = cause.or_else(|| match undecided {
-            Some(_) => Some(Cause::new("search-limit")),
+            Some(_) => Some(Cause::new(Code::SearchLimit)),
             None => first_report(&reports)?.cause.clone(),
         });
         let doubt = match (&conflict, undecided) {

@@ -81,7 +81,7 @@ impl Focus {
                 focus.hosts.push(lead.0);
             }
         }
-        let process = cause.context.get("process");
+        let process = cause.process.as_ref();
         if let Some(host) = hosts.iter().position(|host| Some(&host.name) == process) {
             let since = Time(at.0.saturating_sub(AFTERMATH_US));
             start = start.min(last_disruption(&hosts[host], since, at).unwrap_or(at));

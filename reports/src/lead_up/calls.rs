@@ -1,9 +1,9 @@
 //! Pairs each request of a client history with its response and its committed transaction. The log
 //! shows whether a write without a response took effect.
 
-use crate::simplify::format_operation;
 use std::collections::BTreeMap;
 use zabsim_types::committed_log::{CommittedLog, CommittedTxn, TxnKind};
+use zabsim_types::simplify::format_operation;
 use zabsim_types::text::{self, short};
 use zabsim_types::{
     CallId, ErrorCode, HistoryEvent, HistoryKind, Op, ProcessId, Reply, SessionId, Time, Zxid,

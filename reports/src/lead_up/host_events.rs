@@ -263,7 +263,7 @@ fn add_refusal(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
 /// Adds the subject's last error message and its last line of output.
 fn add_output(run: &Run<'_>, subject: &Subject<'_>, facts: &mut Facts) {
     // If the violation is this program's failure, `explain` already prints the output.
-    let process = run.cause.context.get("process");
+    let process = run.cause.process.as_ref();
     if run.violation.check.kind == CheckKind::Program
         && process.is_some_and(|name| name == subject.name)
     {

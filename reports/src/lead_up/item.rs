@@ -21,7 +21,7 @@ pub(super) fn item_calls<'a>(run: &'a Run<'_>) -> impl DoubleEndedIterator<Item 
 /// Whether `text` has the lost item as a whole word. A short item, such as `1`, occurs by chance, so
 /// it must be the last part of a path.
 pub(super) fn mentions_item(run: &Run<'_>, text: &str) -> bool {
-    let item = run.cause.context.get("item");
+    let item = run.cause.item.as_ref();
     item.is_some_and(|item| {
         text.match_indices(&**item).any(|(at, _)| {
             let (before, after) = (&text[..at], &text[at + item.len()..]);

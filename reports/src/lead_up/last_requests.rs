@@ -7,6 +7,7 @@ use super::host_events::{add_call, add_fault};
 use super::nodes::last_request;
 use super::run::Run;
 use super::subjects::Subject;
+use zabsim_types::cause::Code;
 use zabsim_types::run::CheckKind;
 
 /// The maximum number of requests that are listed for a program.
@@ -15,7 +16,7 @@ const CALLS_MAX: usize = 3;
 /// Adds the last requests of the first subject, unless the violation is a missed deadline.
 pub(super) fn add(run: &Run<'_>, subjects: &[Subject<'_>], facts: &mut Facts) {
     let is_reported =
-        run.violation.check.kind == CheckKind::Program || run.cause.code == "forbidden-line";
+        run.violation.check.kind == CheckKind::Program || run.cause.code == Code::ForbiddenLine;
     let Some(subject) = subjects.first().filter(|_| is_reported) else {
         return;
     };

@@ -6,6 +6,7 @@ use crate::leader_terms::{Term, terms};
 use crate::violation::{cause, failed_check_command};
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::cause::Cause;
+use zabsim_types::cause::Code;
 use zabsim_types::committed_log::TxnKind;
 use zabsim_types::presentation::Presentation;
 use zabsim_types::recording::{FaultSpan, Lane, Operation, Recording};
@@ -15,15 +16,15 @@ use zabsim_types::{ProcessId, ProgramId, SessionId, Time, Zxid};
 
 /// The codes of violations in which something failed to happen. Their checks wait for a deadline,
 /// so the cause can be long before the violation.
-const OVERDUE_CODES: [&str; 8] = [
-    "never-processed",
-    "vacant",
-    "missing-znode",
-    "too-few-children",
-    "no-progress",
-    "missing-line",
-    "no-view",
-    "stale-view",
+const OVERDUE_CODES: [Code; 8] = [
+    Code::NeverProcessed,
+    Code::Vacant,
+    Code::MissingZnode,
+    Code::TooFewChildren,
+    Code::NoProgress,
+    Code::MissingLine,
+    Code::NoView,
+    Code::StaleView,
 ];
 
 /// A failed run up to its violation.
@@ -113,8 +114,8 @@ impl<'a> Run<'a> {
     /// Whether the violation is that something did not happen in time.
     pub(super) fn is_overdue(&self) -> bool {
         self.report.verdict == Verdict::Stuck
-            || self.cause.last_progress().is_some()
-            || OVERDUE_CODES.contains(&self.cause.code.as_str())
+            || self.cause.progress_at.is_some()
+            || OVERDUE_CODES.contains(&self.cause.code)
     }
 
     /// The time at which the programs were stopped, if the violation was found only then. Otherwise a
@@ -129,7 +130,7 @@ impl<'a> Run<'a> {
 
     /// Whether the violation is that a submitted item was never processed.
     pub(super) fn has_lost_item(&self) -> bool {
-        self.cause.code == "never-processed"
+        self.cause.code == Code::NeverProcessed
     }
 
     /// Whether the violation is about data, which any host may have lost long before.

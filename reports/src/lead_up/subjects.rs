@@ -7,6 +7,7 @@ use super::tree::creators_of_surplus;
 use crate::hosts::focus::{AFTERMATH_US, Focus};
 use crate::hosts::lanes::Claim;
 use zabsim_types::Time;
+use zabsim_types::cause::Code;
 use zabsim_types::cause::without_copy_number;
 use zabsim_types::recording::FaultSpan;
 
@@ -52,10 +53,10 @@ pub(super) fn subjects<'a>(run: &'a Run<'_>) -> Vec<Subject<'a>> {
         let progress = claim
             .map(|claim| claim.until.min(run.at))
             .or(run.last_change)
-            .or_else(|| run.cause.last_progress())
+            .or_else(|| run.cause.progress_at)
             .or_else(last_call);
         // A program that reports a hang itself has stopped sending requests long before.
-        let is_silent = run.cause.code == "forbidden-line"
+        let is_silent = run.cause.code == Code::ForbiddenLine
             && last_call().is_some_and(|it| run.at.since(it) > AFTERMATH_US);
         let pivot = progress
             .filter(|_| run.is_overdue() || is_silent)

@@ -21,7 +21,7 @@ fn zxid(counter: u32) -> Zxid {
 
 /// A violation with this code and an empty message.
 fn diagnosis(code: &str) -> Diagnosis {
-    Diagnosis::new(code, String::new())
+    Diagnosis::new(code.into(), String::new())
 }
 
 /// The request that creates the ephemeral `/lock`.
@@ -201,7 +201,7 @@ fn a_split_brain_lists_the_fault_the_expiry_and_the_deleted_znode() {
     run.recording.znodes[0].deleted = Some(zxid(2));
     run.claim(8_011, "app-2");
     run.fault(9_000, 9_000, program_lane(1), "crashes app-2");
-    let cause = Cause::new("overlapping-claims").with("claim", "office");
+    let cause = Cause::new("overlapping-claims".into()).with("claim", "office");
     assert_eq!(
         run.fail(8_011, cause),
         [

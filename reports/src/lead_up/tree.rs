@@ -1,6 +1,7 @@
 //! Queries the znodes as they were at the violation.
 
 use super::run::Run;
+use zabsim_types::cause::Code;
 use zabsim_types::recording::Znode;
 use zabsim_types::{Zxid, parent_of};
 
@@ -44,7 +45,7 @@ pub(super) fn surplus_children<'a>(run: &'a Run<'_>) -> impl Iterator<Item = &'a
         .shown
         .paths
         .first()
-        .filter(|_| run.cause.code == "too-many-children");
+        .filter(|_| run.cause.code == Code::TooManyChildren);
     path.into_iter()
         .flat_map(|it| children(run, it))
         .take(CHILDREN_MAX)

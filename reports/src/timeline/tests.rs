@@ -14,7 +14,7 @@ fn lines(
     let mut report = crate::text::tests::report();
     (report.timeline, report.clients) = (timeline.to_vec(), 6);
     report.violation = violation.cloned();
-    crate::stored::upgrade(&mut report);
+    zabsim_store::run::upgrade(&mut report);
     super::lines(&report, detail, true)
 }
 

@@ -14,7 +14,7 @@ use super::results::{Results, SummaryAdditions, read_summary};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use zabsim_driver::Symptom;
-use zabsim_runner::stored;
+use zabsim_store::fingerprint as stored;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::cause::Cause;
 use zabsim_types::circumstances::circumstance_hash;

@@ -7,10 +7,8 @@ use serde::de::DeserializeOwned;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
 use zabsim_driver::outputs::{self, Kind};
-use zabsim_format::library::read_bounded;
-use zabsim_model::intake::json;
+use zabsim_store::read_bounded;
 use zabsim_support::require_contained;
-use zabsim_types::campaign::{CAMPAIGN_SCHEMA, Summary};
 use zabsim_types::{Error, error};
 
 /// The journal's name in a campaign's directory.
@@ -208,8 +206,7 @@ pub fn is_saved(dir: &Path) -> bool {
     has_file(WHY) || has_file("run.json") && has_file("scenario.toml")
 }
 
-/// The maximum size of `summary.json` and of each other file of results.
-const SUMMARY_BYTES_MAX: u64 = 64 << 20;
+pub use zabsim_store::summary::{SUMMARY_BYTES_MAX, read_summary};
 
 /// Reads a JSON file of the campaign in `dir`. A missing file has the default value.
 pub(super) fn read_table<T: DeserializeOwned + Default>(
@@ -225,32 +222,6 @@ pub(super) fn read_table<T: DeserializeOwned + Default>(
     let parsed =
         text.and_then(|text| serde_json::from_str(&text).map_err(|error| error!("{error}")));
     parsed.map_err(|reason| error!("{}: {reason}", file.display()).hint("delete this file"))
-}
-
-/// Reads a campaign's `summary.json`.
-pub fn read_summary(file: &Path) -> Result<Summary, Error> {
-    let with_file_name = |reason: Error| error!("{}: {reason}", file.display());
-    let text = read_bounded(file, SUMMARY_BYTES_MAX, "summary").map_err(with_file_name)?;
-    let value = json::document(&text)
-        .map_err(|error| with_file_name(error!("invalid campaign summary: {error}")))?;
-    match value.get("schema").and_then(serde_json::Value::as_u64) {
-        Some(schema) if (1..=u64::from(CAMPAIGN_SCHEMA)).contains(&schema) => {}
-        Some(schema) => {
-            return Err(with_file_name(
-                error!(
-                    "written with schema {schema}; this build reads schemas 1 to {CAMPAIGN_SCHEMA}"
-                )
-                .hint("upgrade zabsim"),
-            ));
-        }
-        None => {
-            return Err(with_file_name(
-                "invalid campaign summary: `schema` is missing".into(),
-            ));
-        }
-    }
-    serde_json::from_value(value)
-        .map_err(|error| with_file_name(error!("invalid campaign summary: {error}")))
 }
 
 /// Checks that reading the campaign in `dir` follows no link out of that directory.

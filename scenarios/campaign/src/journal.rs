@@ -22,7 +22,7 @@ use std::io::{self, BufRead, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use zabsim_driver::outputs;
 use zabsim_model::intake::json_lines::{JsonLines, is_surrounding_text};
-use zabsim_model::intake::text::Utf8;
+use zabsim_model::intake::text::{Utf8, utf8};
 use zabsim_model::intake::{json, json_error_message};
 use zabsim_reports::write_error_message;
 use zabsim_types::run::Verdict;
@@ -58,7 +58,7 @@ pub enum Entry {
 impl Entry {
     /// Converts a line of any schema.
     pub(super) fn from_json(mut line: Value) -> serde_json::Result<Entry> {
-        upgrade::move_extras(&mut line);
+        zabsim_store::journal::move_extras(&mut line);
         serde_json::from_value(line)
     }
 }
@@ -79,7 +79,14 @@ pub struct Extent {
 
 /// Opens a journal as UTF-8 JSON Lines, regardless of how it was saved.
 fn open(path: &Path) -> io::Result<JsonLines<Utf8<File>>> {
-    Ok(JsonLines::new(Utf8::new(File::open(path)?)))
+    Ok(JsonLines::new(utf8(File::open(path)?)?))
+}
+
+/// Whether a journal is neither compressed nor has a byte order mark, so that lines can be appended.
+fn is_plain_utf8(path: &Path) -> io::Result<bool> {
+    let mut first = [b'{'];
+    let _ = io::Read::read(&mut File::open(path)?, &mut first)?;
+    Ok(first[0] == b'{' || first[0].is_ascii_whitespace())
 }
 
 /// The header that applies to the next run line.
@@ -121,7 +128,7 @@ pub(super) fn read_stored(
     };
     let mut reader = open(path).map_err(describe_error)?;
     let mut is_edited = reader.is_changed().map_err(describe_error)?
-        || !reader.get_mut().is_verbatim().map_err(describe_error)?;
+        || !is_plain_utf8(path).map_err(describe_error)?;
     let (mut bytes, mut number, mut text) = (0, 0_u64, Vec::new());
     let (mut damaged, mut state, mut has_header) = (Vec::new(), HeaderState::Start, false);
     let torn = loop {

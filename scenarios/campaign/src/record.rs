@@ -13,6 +13,7 @@ use zabsim_simulator::seed_text;
 use zabsim_types::Error;
 use zabsim_types::behavior::Behavior;
 use zabsim_types::cause::Cause;
+use zabsim_types::cause::Code;
 use zabsim_types::circumstances::Circumstances;
 use zabsim_types::downtime::Downtime;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
@@ -108,7 +109,7 @@ impl RunRecord {
 
     /// Replaces the result, because another execution of the run had a different trace hash.
     pub(super) fn set_diverged(&mut self, message: String) {
-        let cause = Cause::new("trace-hash-differs");
+        let cause = Cause::new(Code::TraceHashDiffers);
         let fingerprint = Fingerprint::of_cause("determinism", &cause, EnsemblePhase::Unknown);
         (self.verdict, self.suspected) = (Verdict::Diverged.word().into(), None);
         (self.failure, self.skip) = (Some(FailureRecord::new(fingerprint, message)), None);

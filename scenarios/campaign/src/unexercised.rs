@@ -16,6 +16,7 @@ use zabsim_simulator::NOT_EXERCISED;
 use zabsim_simulator::account::{Account, Gap, Rule};
 use zabsim_types::campaign::{FailedRun, Failure};
 use zabsim_types::cause::Cause;
+use zabsim_types::cause::Code;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::run::{CheckId, CheckKind, Verdict};
 
@@ -27,7 +28,7 @@ const REPORTED_MAX: usize = 20;
 const WASTED_PERCENT: u64 = 90;
 
 /// The codes of the gaps of claims and other properties.
-const PROPERTY_GAPS: [&str; 2] = ["pattern-never-matched", "nothing-examined"];
+const PROPERTY_GAPS: [Code; 2] = [Code::PatternNeverMatched, Code::NothingExamined];
 
 /// The subjects of one scenario.
 #[derive(Debug, Default)]
@@ -180,7 +181,7 @@ impl ScenarioRuns {
         };
         if let SetOutcome::Skipped(skip) = &summary.outcome {
             let problem = format!("a host skipped the test: {}", skip.reason);
-            let cause = Cause::new("skipped");
+            let cause = Cause::new(Code::Skipped);
             return vec![failure(cause, &problem, Verdict::Undecided, summary.runs)];
         }
         let (gaps, runs) = (summary.error_gaps.iter(), summary.account.runs());
@@ -205,7 +206,7 @@ impl ScenarioRuns {
     /// Other properties are no evidence, because any failure can end a run before they apply.
     fn unexamined(&self, summary: &Summary) -> Option<&Gap> {
         let gaps = self.subjects.gaps.iter();
-        let mut gaps = gaps.filter(|gap| PROPERTY_GAPS.contains(&&*gap.cause.code));
+        let mut gaps = gaps.filter(|gap| PROPERTY_GAPS.contains(&gap.cause.code));
         let first = gaps.clone().find(|gap| {
             let property = gap.cause.fields.get("property");
             property.is_none_or(|name| CheckId::from(&**name).kind == CheckKind::History)

@@ -20,6 +20,7 @@ use zabsim_runner::run::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_runner::version::COMMIT;
 use zabsim_support::clock;
 use zabsim_types::cause::Cause;
+use zabsim_types::cause::Code;
 use zabsim_types::run::Verdict;
 use zabsim_types::{Error, Time, error};
 
@@ -91,7 +92,7 @@ pub(super) fn timeout_failure(watchdog: Duration) -> WorkerFailure {
         verdict: HUNG,
         fingerprint: Fingerprint::of_cause(
             "watchdog",
-            &Cause::new("timeout"),
+            &Cause::new(Code::Timeout),
             EnsemblePhase::Unknown,
         ),
         message,
@@ -101,7 +102,7 @@ pub(super) fn timeout_failure(watchdog: Duration) -> WorkerFailure {
 /// Describes a run that exhausted the address space of its worker. The programs have their own
 /// processes, so that is no result for them.
 fn memory_failure(memory_mib: u64) -> WorkerFailure {
-    let cause = Cause::new("out-of-memory");
+    let cause = Cause::new(Code::OutOfMemory);
     WorkerFailure {
         verdict: Verdict::Undecided.word(),
         fingerprint: Fingerprint::of_cause("process", &cause, EnsemblePhase::Unknown),
@@ -374,7 +375,7 @@ impl Worker {
             return Outcome::Exited(memory_failure(self.memory_mib));
         }
         let cause = if text.contains("has overflowed its stack") {
-            Cause::new("stack-overflow")
+            Cause::new(Code::StackOverflow)
         } else {
             exit_cause(status.ok())
         };
@@ -431,7 +432,7 @@ fn describe_status(status: ExitStatus) -> String {
 
 /// The cause of a worker's exit, with its signal or exit code if that is known.
 fn exit_cause(status: Option<ExitStatus>) -> Cause {
-    let cause = Cause::new("worker-died");
+    let cause = Cause::new(Code::WorkerDied);
     #[cfg(unix)]
     if let Some(signal) = status
         .as_ref()

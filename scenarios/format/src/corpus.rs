@@ -17,7 +17,6 @@
 
 use super::format::key_names::KeyNames;
 use super::format::{BYTES_MAX, Expect, Scenario};
-use super::library::{has_extension, read_bounded};
 use super::mutation;
 use std::collections::BTreeSet;
 use std::fs;
@@ -25,6 +24,7 @@ use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_driver::outputs;
 use zabsim_simulator::Stream;
+use zabsim_store::{has_extension, read_bounded};
 use zabsim_support::streams;
 use zabsim_types::{Error, error};
 

@@ -9,6 +9,5 @@ pub mod library;
 mod mutation;
 mod random;
 pub mod situations;
-mod text_file;
 
 pub use generate::Family;

@@ -6,7 +6,7 @@ use std::path::Path;
 use zabsim_support::suggest::did_you_mean;
 use zabsim_types::error;
 
-pub use crate::text_file::{has_extension, read_bounded};
+use zabsim_store::read_bounded;
 
 /// The built-in scenarios, sorted by name.
 pub static LIBRARY: &[Entry] = include!(concat!(env!("OUT_DIR"), "/library.rs"));

@@ -3,13 +3,13 @@
 
 use crate::run::Finished;
 use std::path::Path;
-use zabsim_format::library::read_bounded;
 use zabsim_reports::RUN_BYTES_MAX;
 use zabsim_simulator::RunContext;
 use zabsim_simulator::divergence::{compare_relocated, to_json};
 use zabsim_simulator::origin::{self, Origin};
 use zabsim_simulator::spec::Relocation;
 use zabsim_simulator::spec::limits::{Capture, HostActivity};
+use zabsim_store::read_bounded;
 use zabsim_types::{Error, error};
 
 pub use zabsim_simulator::divergence::FILE;

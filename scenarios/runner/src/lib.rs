@@ -5,7 +5,6 @@
 pub mod cause;
 pub mod checkpoints;
 pub mod divergence;
-mod header;
 pub mod host_files;
 pub mod location;
 pub mod run;
@@ -14,6 +13,5 @@ pub mod saved_recording;
 pub mod saving;
 pub mod shrink;
 mod sources;
-pub mod stored;
 pub mod verify;
 pub mod version;

@@ -466,20 +466,9 @@ pub fn added_to(plan: &Plan) -> String {
 /// hexadecimal escapes.
 pub fn shell_word(word: impl AsRef<OsStr>) -> String {
     let word = word.as_ref();
-    let Some(word) = word.to_str() else {
-        let escape = |byte: &u8| match byte {
-            b'\'' | b'\\' => format!("\\{}", char::from(*byte)),
-            b' '..=b'~' => char::from(*byte).to_string(),
-            byte => format!("\\x{byte:02x}"),
-        };
-        let bytes = word.as_encoded_bytes().iter();
-        return format!("$'{}'", bytes.map(escape).collect::<String>());
-    };
-    let is_safe = |c: char| c.is_ascii_alphanumeric() || "-_./+:,@%=".contains(c);
-    if !word.is_empty() && word.chars().all(is_safe) {
-        word.to_string()
-    } else {
-        format!("'{}'", word.replace('\'', "'\\''"))
+    match word.to_str().map(shlex::try_quote) {
+        Some(Ok(quoted)) => quoted.into_owned(),
+        _ => format!("$'{}'", word.as_encoded_bytes().escape_ascii()),
     }
 }
 

@@ -9,9 +9,9 @@ use std::cell::LazyCell;
 use std::collections::VecDeque;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
-use zabsim_format::library::read_bounded;
 use zabsim_simulator::spec::limits::CHANGES_SUFFIX;
 use zabsim_simulator::{HostFile, HostView, ProgramSpec, Redaction};
+use zabsim_store::read_bounded;
 use zabsim_types::run::RunReport;
 use zabsim_types::stack::{Frame, Origin, Stack};
 

@@ -3,9 +3,7 @@
 pub use verification::Situation;
 
 use super::checkpoints::execute_on;
-use super::header::{BEHAVIOR_REMARK, CAUSE_REMARK, SITUATION_REMARK, remark};
 use super::run::{Finished, RunSettings, run_as};
-use super::stored::with_current_error;
 use zabsim_driver::{
     self as driver, Job, RunResult, Worker, other_seeds, run_other_faults, run_variations,
 };
@@ -15,6 +13,8 @@ use zabsim_simulator::verification::{
     self, Condition, ObservedRun, Original, Outcome, Variation, Verifier,
 };
 use zabsim_simulator::{ExtraRuns, ProgramSpec, RecordedInputs};
+use zabsim_store::fingerprint::with_current_error;
+use zabsim_store::header::{BEHAVIOR_REMARK, CAUSE_REMARK, SITUATION_REMARK, remark};
 use zabsim_types::cause::Cause;
 use zabsim_types::circumstances::Circumstances;
 use zabsim_types::run::Verdict;

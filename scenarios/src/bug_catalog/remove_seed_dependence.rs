@@ -98,6 +98,7 @@ fn pin_client_servers(plan: &mut Plan, stream: &mut Stream) {
             },
             lasts_us: None,
             generated: false,
+            aim: None,
         });
     }
 }

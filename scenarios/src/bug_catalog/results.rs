@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use zabsim_bugs::{Bug, Kind};
 use zabsim_campaign::{Catch, MAJORITY, RANGES};
-use zabsim_format::library::read_bounded;
 use zabsim_runner::version::COMMIT;
+use zabsim_store::read_bounded;
 use zabsim_support::atomic_file::replace;
 use zabsim_types::{Error, error};
 

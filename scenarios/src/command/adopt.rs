@@ -9,17 +9,17 @@ use std::path::{Path, PathBuf};
 use zabsim_campaign::{MINIMAL, ShrinkRuns, Stop};
 use zabsim_driver::outputs;
 use zabsim_format::format::{BYTES_MAX, Scenario};
-use zabsim_format::library::{has_extension, read_bounded};
 use zabsim_reports::in_words;
 use zabsim_runner::run::shell_word;
 use zabsim_runner::shrink::{
     Attempt, CAUSE_REMARK, FailingRun, Runner, SITUATION_REMARK, Threads, comment,
     header_fingerprint, is_partly_shrunk, remark, remarks,
 };
-use zabsim_runner::stored::legacy_header_describes;
 use zabsim_runner::verify::situation_comment;
 use zabsim_simulator::parse_seed;
 use zabsim_simulator::spec::limits::address_space_mib;
+use zabsim_store::fingerprint::legacy_header_describes;
+use zabsim_store::{has_extension, read_bounded};
 use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]

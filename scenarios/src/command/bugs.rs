@@ -13,7 +13,7 @@ use crate::bug_catalog::table;
 use std::path::{Component, Path, PathBuf};
 use zabsim_bugs::Bug;
 use zabsim_format::format::bug_named;
-use zabsim_format::library::read_bounded;
+use zabsim_store::read_bounded;
 use zabsim_support::atomic_file::replace;
 use zabsim_types::{Error, error};
 

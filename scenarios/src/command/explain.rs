@@ -77,7 +77,7 @@ pub(super) fn explain(arguments: &Arguments, output: &mut Output<'_>) -> Result<
         && !report.circumstances.is_empty()
     {
         let mut hosts = cause.presentation().hosts;
-        hosts.extend(cause.context.get("process").cloned());
+        hosts.extend(cause.process.clone());
         let has_secrets = finished
             .inputs
             .as_ref()

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use zabsim_driver::outputs::{self, Kind};
 use zabsim_explore::{Bounds, Counterexample, Options, Verdict};
 use zabsim_format::format::bug_named;
-use zabsim_format::library::read_bounded;
 use zabsim_runner::run::shell_word;
+use zabsim_store::read_bounded;
 use zabsim_types::{Error, error};
 
 /// The maximum size of a counterexample file. Real files have a few kilobytes.

@@ -9,13 +9,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 use zabsim_campaign::stop::Stop;
 use zabsim_datadir::{Directory, recover};
-use zabsim_model::InitialTree;
 use zabsim_live::proxy::faults::Command;
 use zabsim_live::proxy::history::Recorder;
 use zabsim_live::proxy::relay::Proxy;
+use zabsim_live::serve::http::{self, Rejection};
+use zabsim_model::InitialTree;
 use zabsim_runner::run::shell_word;
 use zabsim_security::{Relay, Stream};
-use zabsim_live::serve::http::{self, Rejection};
 use zabsim_support::{clock, servers};
 use zabsim_types::{Error, error};
 

@@ -13,8 +13,8 @@ use std::path::{Component, Path, PathBuf};
 use zabsim_campaign::{SUMMARY, journal_in, require_contained_campaign};
 use zabsim_driver::outputs::{self, Kind};
 use zabsim_format::format::time_span_us;
-use zabsim_format::library::has_extension;
 use zabsim_reports::Scene;
+use zabsim_store::has_extension;
 use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]

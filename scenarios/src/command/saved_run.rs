@@ -16,8 +16,6 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{JOURNAL, MINIMAL, WHY};
 use zabsim_format::format::Scenario;
-use zabsim_format::library::read_bounded;
-use zabsim_model::intake::json;
 use zabsim_model::{Options, znode};
 use zabsim_reports::RUN_BYTES_MAX;
 use zabsim_runner::run::znodes::znodes;
@@ -32,10 +30,11 @@ use zabsim_simulator::spec::{prepare_new_runs, prepare_replay};
 use zabsim_simulator::{
     PICTURE, RecordedInputs, RunContext, parse_seed, recording_of_saved_run, short_seed,
 };
+use zabsim_store::read_bounded;
 use zabsim_support::require_contained;
 use zabsim_types::behavior::Location;
 use zabsim_types::recording::Recording;
-use zabsim_types::run::{CheckKind, RUN_SCHEMA, RunReport};
+use zabsim_types::run::{CheckKind, RunReport};
 use zabsim_types::{Error, ProcessId, SessionId, Time, Zxid, error};
 
 /// The `scenario_toml` of a run that a test saved through `zabsim::check`.
@@ -147,7 +146,7 @@ impl SavedRun {
         if !execution.execute {
             require_contained(file.parent().unwrap_or(Path::new("")), &FILES)?;
         }
-        let report = read_report(&file)?;
+        let report = zabsim_store::run::read(&file)?;
         let name = file.display();
         let toml = match report.scenario_toml.as_str() {
             TEST_SCENARIO => format!("name = \"test\"\nservers = {}", report.servers.max(1)),
@@ -529,34 +528,6 @@ pub(super) fn reject_campaign(dir: &Path) -> Result<(), Error> {
     let name = dir.display();
     Err(error!("{name} is a campaign directory")
         .hint(format!("pass one of the saved runs in {name}/failures/")))
-}
-
-fn read_report(file: &Path) -> Result<RunReport, Error> {
-    let name = file.display();
-    let text = read_bounded(file, RUN_BYTES_MAX, "saved run")
-        .map_err(|reason| error!("{name}: {reason}"))?;
-    let value = json::document(&text).map_err(|error| {
-        let cut = if error.is_eof() {
-            " (the file seems truncated)"
-        } else {
-            ""
-        };
-        format!("{name}:{}: not a saved run{cut}: {error}", error.line())
-    })?;
-    match value.get("schema").and_then(serde_json::Value::as_u64) {
-        Some(schema) if schema == u64::from(RUN_SCHEMA) => {}
-        Some(schema) => {
-            return Err(error!(
-                "{name}: saved with schema {schema}; this build reads schema {RUN_SCHEMA}"
-            )
-            .hint("open it with the version of zabsim that saved it"));
-        }
-        None => return Err(error!("{name}: not a saved run: it has no `schema`")),
-    }
-    let mut report = serde_json::from_value(value)
-        .map_err(|error| error!("{name}: not a saved run: {error}"))?;
-    zabsim_reports::upgrade(&mut report);
-    Ok(report)
 }
 
 /// Returns the recording of a run from [`SavedRun::recorded`].

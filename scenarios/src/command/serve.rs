@@ -17,14 +17,14 @@ use std::sync::mpsc::channel;
 use std::time::Duration;
 use zabsim_campaign::stop::Stop;
 use zabsim_format::format::Scenario;
-use zabsim_reports::{Detail, in_words, render};
-use zabsim_runner::run::{Finished, InputSource, RunSettings, run_as, shell_word};
-use zabsim_runner::run_directory;
-use zabsim_security::{Requirement, Security, Settings};
 use zabsim_live::serve::limits::ConnectionLimits;
 use zabsim_live::serve::setup::{self, Overrides, Setup};
 use zabsim_live::serve::sockets::Sockets;
 use zabsim_live::serve::{RECORD_BYTES_MAX, Ready, ServeEvent, drive, tree};
+use zabsim_reports::{Detail, in_words, render};
+use zabsim_runner::run::{Finished, InputSource, RunSettings, run_as, shell_word};
+use zabsim_runner::run_directory;
+use zabsim_security::{Requirement, Security, Settings};
 use zabsim_simulator::{ExternalSettings, Live, RecordedInputs};
 use zabsim_support::clock;
 use zabsim_types::run::{CheckKind, Class, Finding, RunReport, Verdict};
@@ -384,7 +384,7 @@ fn read_tree(
 /// saved run covers only that part and keeps its own verdict.
 fn mark_undecided(report: &mut RunReport, end: Time) {
     let found = diagnosis!(
-        "record-full",
+        RecordFull,
         "the recording reached its size limit, so later operations were not checked; raise the \
          limit with --record-limit MIB"
     );

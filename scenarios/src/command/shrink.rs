@@ -17,9 +17,9 @@ use zabsim_runner::run::{display_seed, shell_word};
 use zabsim_runner::shrink::{
     self, BUDGET, Kept, Request, Runner, Shrunk, State, Threads, is_partly_shrunk, sizes,
 };
-use zabsim_runner::stored;
 use zabsim_simulator::seed_text;
 use zabsim_simulator::spec::limits::address_space_mib;
+use zabsim_store::fingerprint as stored;
 use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]
@@ -81,7 +81,7 @@ impl Failure {
     /// Continues from the output file, if shrinking a saved run has left it unfinished. Returns
     /// `None` otherwise.
     fn resume(&mut self) -> Option<()> {
-        let text = library::read_bounded(&self.file, BYTES_MAX, "scenario").ok();
+        let text = zabsim_store::read_bounded(&self.file, BYTES_MAX, "scenario").ok();
         let text = text.filter(|it| self.check.is_some() && is_partly_shrunk(it))?;
         let scenario = Scenario::parse(&self.file.to_string_lossy(), &text).ok()?;
         (self.seed, self.scenario) = (scenario.seed?, scenario);
@@ -259,7 +259,7 @@ fn format_summary(shrunk: &Shrunk, file: &Path, is_saved: bool) -> String {
 /// Loads the scenario or saved run, and checks that a saved failure reproduces.
 fn load_failure(arguments: &Arguments, output: &mut Output<'_>) -> Result<Failure, Error> {
     let path = Path::new(&arguments.run);
-    if !path.is_dir() && !library::has_extension(path, "json") {
+    if !path.is_dir() && !zabsim_store::has_extension(path, "json") {
         let mut scenario = super::survey::load(&arguments.run, output)?;
         select_servers(&mut scenario, arguments.zookeeper.as_deref())?;
         if arguments.warm_up {

@@ -14,7 +14,6 @@ use zabsim_campaign::{
 use zabsim_driver::cargo::{Request, Task};
 use zabsim_driver::{Verified, outputs};
 use zabsim_format::format::{BYTES_MAX, Scenario};
-use zabsim_format::library::{has_extension, read_bounded};
 use zabsim_runner::divergence;
 use zabsim_runner::run::{RunSettings, commands, shell_word};
 use zabsim_runner::shrink::{SITUATION_REMARK, remark};
@@ -22,6 +21,7 @@ use zabsim_runner::verify::{self, KnownFailure};
 use zabsim_simulator::NOT_EXERCISED;
 use zabsim_simulator::spec::prepare_new_runs;
 use zabsim_simulator::verification::DEFAULT_RUNS;
+use zabsim_store::{has_extension, read_bounded};
 use zabsim_support::clock;
 use zabsim_types::circumstances::Acceptance;
 use zabsim_types::redaction::is_same_text;

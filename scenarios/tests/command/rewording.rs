@@ -133,7 +133,7 @@ fn assert_independent_of_wording(scenario: &Scenario, code: &str) -> String {
         finished.report,
         finished.recording.expect("the run was recorded"),
     );
-    assert_eq!(report.cause().expect("a cause").code, code);
+    assert_eq!(report.cause().expect("a cause").code.name(), code);
 
     let mut json = serde_json::to_value(&report).expect("the value serializes");
     let reword = |text: &mut Value| *text = reworded(text.as_str().expect("a valid string")).into();

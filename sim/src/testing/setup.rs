@@ -99,15 +99,15 @@ impl Setup {
         self.0.simulate(seeds, test)
     }
 
-    /// Like [`simulate`](Self::simulate), for a body that is `Send` and returns nothing.
+    /// Like [`simulate`](Self::simulate), for a body that returns nothing.
     ///
     /// # Panics
     /// In the same cases as [`check`](crate::check).
     #[track_caller]
     pub fn check<F, Fut>(self, seeds: impl IntoIterator<Item = u64>, test: F)
     where
-        F: Fn(Sim) -> Fut,
-        Fut: Future<Output = ()> + Send + 'static,
+        F: Fn(Sim) -> Fut + Sync,
+        Fut: Future<Output = ()> + 'static,
     {
         self.0.check(seeds, test)
     }

@@ -331,6 +331,7 @@ fn every_fault_fires_and_the_ensemble_recovers() {
                 _ => Action::Mark,
             },
             lasts_us: Some(2_000_000),
+            aim: None,
         };
         let second = Fault {
             generated: false,
@@ -341,6 +342,7 @@ fn every_fault_fires_and_the_ensemble_recovers() {
             },
             action: action.clone(),
             lasts_us: Some(1_500_000),
+            aim: None,
         };
         plan.faults = vec![first, second];
         // Validation rejects a duration on an instantaneous fault. Remove durations, starting with
@@ -398,6 +400,7 @@ fn a_script_waits_for_a_protocol_event() {
             unsynced: Unsynced::Lost,
         },
         lasts_us: None,
+        aim: None,
     }];
     let options = RunOptions {
         keep_trace: true,
@@ -447,6 +450,7 @@ fn a_leader_that_stays_down_does_not_block_the_others() {
             unsynced: Unsynced::Drawn,
         },
         lasts_us: Some(60_000_000),
+        aim: None,
     }];
     let outcome = zabsim_simulator::run(&plan, 1, writers(2), RunOptions::default());
     assert_eq!(
@@ -489,6 +493,7 @@ fn fault_at(label: &str, at_ms: u64, action: Action) -> Fault {
         trigger: Trigger::At(Time::from_ms(at_ms)),
         action,
         lasts_us: None,
+        aim: None,
     }
 }
 

@@ -20,6 +20,7 @@ fn plan() -> Plan {
         trigger: Trigger::At(Time::from_ms(at_ms)),
         action,
         lasts_us: Some(lasts_ms * 1_000),
+        aim: None,
     };
     plan.faults = vec![
         fault(

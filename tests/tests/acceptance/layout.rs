@@ -5,11 +5,12 @@
 //!
 //! Modules are identified by their path below `src`, such as `world/clock`. The crate root is `""`.
 
+use proc_macro2::{Delimiter, Spacing, TokenStream, TokenTree};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// The directories of the crates that must have no cycles.
-const ACYCLIC_CRATES: [&str; 38] = [
+const ACYCLIC_CRATES: &[&str] = &[
     "model",
     "model/programs/properties",
     "model/core/collections",
@@ -25,6 +26,7 @@ const ACYCLIC_CRATES: [&str; 38] = [
     "scenarios/format",
     "scenarios/live",
     "scenarios/runner",
+    "scenarios/store",
     "scenarios/support",
     "scenarios/workloads",
     "sim",
@@ -399,7 +401,9 @@ struct File {
 impl File {
     /// Extracts the declarations and imports from source text.
     fn parse(text: &str) -> File {
-        let tokens = without_tests(&tokenize(text));
+        let mut words = Vec::new();
+        flatten(text.parse().expect("valid Rust"), &mut words);
+        let tokens = without_tests(&Vec::from_iter(words.iter().map(String::as_str)));
         let mut file = File::default();
         let mut at = 0;
         while at < tokens.len() {
@@ -508,61 +512,32 @@ fn without_tests<'a>(tokens: &[&'a str]) -> Vec<&'a str> {
     kept
 }
 
-/// Splits source text into tokens, omitting comments and string and character literals.
-fn tokenize(text: &str) -> Vec<&str> {
-    let mut tokens = Vec::new();
-    let mut rest = text;
-    while let Some(first) = rest.chars().next() {
-        let length = if rest.starts_with("//") {
-            rest.find('\n').unwrap_or(rest.len())
-        } else if rest.starts_with("/*") {
-            rest.find("*/").map_or(rest.len(), |end| end + 2)
-        } else if let Some(raw) = raw_string_length(rest) {
-            raw
-        } else if first == '"' {
-            let mut escaped = false;
-            let end = rest[1..].find(|letter| {
-                let ends = letter == '"' && !escaped;
-                escaped = letter == '\\' && !escaped;
-                ends
-            });
-            end.map_or(rest.len(), |end| end + 2)
-        } else if first == '\'' {
-            // A character literal or a lifetime.
-            let mut letters = rest.char_indices().skip(1);
-            match letters.next() {
-                Some((_, '\\')) => rest[3..].find('\'').map_or(rest.len(), |end| end + 4),
-                _ if letters.next().is_some_and(|(_, letter)| letter == '\'') => {
-                    letters.next().map_or(rest.len(), |(end, _)| end)
-                }
-                _ => 1,
+/// Appends the identifiers, delimiters and punctuation of `stream` to `words`. `::` is one word.
+fn flatten(stream: TokenStream, words: &mut Vec<String>) {
+    let mut follows_colon = false;
+    for token in stream {
+        let ends_path_separator = std::mem::take(&mut follows_colon);
+        match token {
+            TokenTree::Group(group) => {
+                let [open, close] = match group.delimiter() {
+                    Delimiter::Brace => ["{", "}"],
+                    Delimiter::Bracket => ["[", "]"],
+                    Delimiter::Parenthesis | Delimiter::None => ["(", ")"],
+                };
+                words.push(open.into());
+                flatten(group.stream(), words);
+                words.push(close.into());
             }
-        } else {
-            let in_word = |letter: char| letter.is_alphanumeric() || letter == '_';
-            let length = match first {
-                _ if in_word(first) => rest.find(|letter| !in_word(letter)).unwrap_or(rest.len()),
-                ':' if rest.starts_with("::") => 2,
-                _ => first.len_utf8(),
-            };
-            if !first.is_whitespace() {
-                tokens.push(&rest[..length]);
+            TokenTree::Punct(mark) if mark.as_char() == ':' && ends_path_separator => {
+                words.pop();
+                words.push("::".into());
             }
-            length
-        };
-        rest = &rest[length..];
+            TokenTree::Punct(mark) => {
+                follows_colon = mark.as_char() == ':' && mark.spacing() == Spacing::Joint;
+                words.push(mark.to_string());
+            }
+            TokenTree::Ident(name) => words.push(name.to_string()),
+            TokenTree::Literal(_) => {}
+        }
     }
-    tokens
-}
-
-/// Returns the length of the raw string literal at the start of `text`, if there is one.
-fn raw_string_length(text: &str) -> Option<usize> {
-    let hashes = text.strip_prefix('r')?;
-    let marks = hashes.len() - hashes.trim_start_matches('#').len();
-    let inside = hashes[marks..].strip_prefix('"')?;
-    let end = format!("\"{}", "#".repeat(marks));
-    Some(
-        inside
-            .find(&end)
-            .map_or(text.len(), |at| at + 2 + marks + end.len()),
-    )
 }

@@ -6,6 +6,7 @@
 
 use std::fmt;
 use zabsim_collections::{CompactSort, Lookup};
+use zabsim_types::cause::Code;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::facts::{ClaimName, HostName};
 use zabsim_types::text::quoted;
@@ -111,7 +112,7 @@ impl Vacancy {
     /// The vacancy as a violation.
     pub fn diagnosis(&self) -> Diagnosis {
         let was_held = self.last.as_ref().is_some_and(|term| term.until.is_some());
-        Diagnosis::new("vacant", self.to_string())
+        Diagnosis::new(Code::Vacant, self.to_string())
             .about(ClaimName(&self.what))
             .about(
                 self.last

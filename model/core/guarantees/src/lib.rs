@@ -53,13 +53,8 @@ pub use reference::acl::is_known_scheme;
 pub use reference::model::Mark;
 pub use reference::service::{makes_ephemeral, service_with_access};
 pub use reference::start::Start;
-pub use reference::tree::Fnv;
+pub use reference::tree::WordHasher;
 pub use reference::watches::watch_of;
-
-/// Journaling and state digests of the reference model.
-pub mod backtracking {
-    pub use crate::reference::backtracking::*;
-}
 
 /// The indexed form of a history, which the checks share.
 pub mod history {

@@ -19,7 +19,7 @@ pub fn fields_of(cause: &Cause) -> BTreeMap<String, String> {
     let Cause {
         code, mut fields, ..
     } = essential(cause.clone());
-    fields.insert(CODE.into(), code);
+    fields.insert(CODE.into(), code.to_string());
     fields
 }
 
@@ -96,7 +96,7 @@ mod tests {
     #[test]
     fn an_entry_covers_only_violations_with_all_of_its_fields() {
         let (exit, any) = (
-            |error: &str| Cause::new("exited").with("error", error),
+            |error: &str| Cause::new("exited".into()).with("error", error),
             &Behavior::default(),
         );
         let mut entry = Acceptance {
@@ -109,7 +109,7 @@ mod tests {
         assert!(!covers(
             &entry,
             "program",
-            &Cause::new("killed").with("error", "A"),
+            &Cause::new("killed".into()).with("error", "A"),
             any
         ));
         assert!(!covers(&entry, "holders", &exit("A"), any));
@@ -124,7 +124,7 @@ mod tests {
             ..Behavior::new(text.into())
         };
         let entry = Acceptance::suggested("one-holder", &lasting("late", 44));
-        let covers = |behavior| covers(&entry, "one-holder", &Cause::new("any"), &behavior);
+        let covers = |behavior| covers(&entry, "one-holder", &Cause::new("any".into()), &behavior);
         assert!(covers(lasting("late", 50)));
         assert!(!covers(lasting("late", 51)));
         assert!(!covers(lasting("never", 1)));
@@ -144,7 +144,7 @@ mod tests {
             };
             let entry = Acceptance::suggested("lost-holder", &behavior);
             assert_eq!(
-                covers(&entry, "lost-watch", &Cause::new("any"), &behavior),
+                covers(&entry, "lost-watch", &Cause::new("any".into()), &behavior),
                 expected
             );
         }

@@ -8,50 +8,68 @@
 //!
 //! [`RunReport::cause`](crate::run::RunReport::cause) returns the cause of a run's violation.
 
+mod code;
 pub(crate) mod facts;
 mod last_output;
 pub(crate) mod normalization;
+mod phase;
 
+pub use code::Code;
 pub use last_output::LastOutput;
 pub use normalization::without_copy_number;
+pub use phase::EnsemblePhase;
 
 use crate::presentation::{MissingWrite, PREFIX, Presentation};
 use crate::text_shape::generalized;
 use crate::{ServerId, Time, Zxid};
 use facts::{Facts, HostName, Subject, Untyped};
+use fnv::FnvHasher;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write};
+use std::hash::Hasher;
 
-/// Creates a [`Diagnosis`] from a stable code and the arguments of `format!`.
+/// Creates a [`Diagnosis`] from a variant of [`Code`] and the arguments of `format!`.
 ///
 /// ```
 /// let server = "s2";
-/// let found = zabsim_types::diagnosis!("ack-not-in-log", "{server} acknowledged too early");
-/// assert_eq!(found.with("role", "follower").cause.code, "ack-not-in-log");
+/// let found = zabsim_types::diagnosis!(AckNotInLog, "{server} acknowledged too early");
+/// assert_eq!(found.with("role", "follower").cause.code.name(), "ack-not-in-log");
 /// ```
 #[macro_export]
 macro_rules! diagnosis {
-    ($code:expr, $($message:tt)+) => {
-        $crate::cause::Diagnosis::new($code, ::std::format!($($message)+))
+    ($code:ident, $($message:tt)+) => {
+        $crate::cause::Diagnosis::new($crate::cause::Code::$code, ::std::format!($($message)+))
     };
 }
 
 /// A machine-readable description of a violation, independent of the wording of its message.
 ///
 /// It displays as `[code field="value"]`, followed by the context after a `|` if there is any.
+/// The *context* is everything but the code and the fields. It describes one run only.
 /// Two causes are equal if they display alike.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(from = "StoredCause", into = "StoredCause")]
 #[non_exhaustive]
 pub struct Cause {
-    /// The kind of violation, in kebab case. It is unique within a check.
-    pub code: String,
+    /// The kind of violation.
+    pub code: Code,
     /// Values that distinguish failures with the same code, such as the name of a claim. They are
     /// part of the fingerprint, so they must not depend on the seed.
     pub fields: BTreeMap<String, String>,
-    /// Values that describe this run only. They are not part of the cause's `shape`.
-    pub context: BTreeMap<String, String>,
+    /// The ensemble's phase at the time of the violation, once the report has recorded it.
+    pub phase: Option<EnsemblePhase>,
+    /// The time of the last progress, if the violation is a lack of it.
+    pub progress_at: Option<Time>,
+    /// The item that was lost or processed twice, if any.
+    pub item: Option<String>,
+    /// The name of the copy of a program that has failed, if any.
+    pub process: Option<String>,
+    /// The reason that the program's output gives for its exit. It is empty if there is none, and
+    /// `None` for another violation or for a run of the first releases.
+    pub reason: Option<String>,
+    /// Further values that describe this run only. No code reads them.
+    context: BTreeMap<String, String>,
     presentation: Box<Presentation>,
     /// `None` if the cause was read from a form that has no facts.
     pub(crate) facts: Option<Box<Facts>>,
@@ -73,7 +91,7 @@ impl From<Cause> for StoredCause {
     fn from(cause: Cause) -> StoredCause {
         StoredCause {
             context: cause.stored_context(),
-            code: cause.code,
+            code: cause.code.to_string(),
             fields: cause.fields,
             facts: cause.facts,
         }
@@ -84,9 +102,15 @@ impl From<StoredCause> for Cause {
     fn from(mut stored: StoredCause) -> Cause {
         let presentation = Box::new(Presentation::from_context(&stored.context));
         stored.context.retain(|key, _| !key.starts_with(PREFIX));
+        let mut take = |key| stored.context.remove(key);
         Cause {
-            code: stored.code,
+            code: Code::from(&*stored.code),
             fields: stored.fields,
+            phase: take("phase").map(|word| EnsemblePhase::from_word(&word)),
+            progress_at: take("progress-us").and_then(|us| us.parse().ok().map(Time)),
+            item: take("item"),
+            process: take("process"),
+            reason: take("reason"),
             context: stored.context,
             presentation,
             facts: stored.facts,
@@ -105,9 +129,9 @@ impl Eq for Cause {}
 
 impl Cause {
     /// Creates a cause without fields.
-    pub fn new(code: &str) -> Cause {
+    pub fn new(code: Code) -> Cause {
         Cause {
-            code: code.to_owned(),
+            code,
             facts: Some(Box::default()),
             ..Cause::default()
         }
@@ -141,7 +165,7 @@ impl Cause {
     /// The code and the fields as text, without the context. A fingerprint stores this as its
     /// `shape`.
     pub fn shape(&self) -> String {
-        let mut bare = Cause::new(&self.code);
+        let mut bare = Cause::new(self.code.clone());
         bare.fields.clone_from(&self.fields);
         bare.to_string()
     }
@@ -169,6 +193,15 @@ impl Cause {
     /// The context with the presentation under its `report-*` keys, as it is stored and displayed.
     pub(crate) fn stored_context(&self) -> BTreeMap<String, String> {
         let mut context = self.context.clone();
+        for (key, value) in [
+            ("phase", self.phase.map(|phase| phase.word().into())),
+            ("progress-us", self.progress_at.map(|at| at.0.to_string())),
+            ("item", self.item.clone()),
+            ("process", self.process.clone()),
+            ("reason", self.reason.clone()),
+        ] {
+            context.extend(value.map(|value| (key.into(), value)));
+        }
         self.presentation().write_to(&mut context);
         context
     }
@@ -214,11 +247,12 @@ impl Cause {
 /// The FNV-1a hash of `parts`, in 16 hexadecimal digits. Stored fingerprints depend on it.
 #[doc(hidden)]
 pub fn digest<'a>(parts: impl IntoIterator<Item = &'a str>) -> String {
-    let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
-    for byte in parts.into_iter().flat_map(|part| part.bytes().chain([0])) {
-        hash = (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
+    let mut hasher = FnvHasher::default();
+    for part in parts {
+        hasher.write(part.as_bytes());
+        hasher.write(&[0]);
     }
-    format!("{hash:016x}")
+    format!("{:016x}", hasher.finish())
 }
 
 /// Characters that a displayed value cannot contain literally, each with its escape sequence. `%`
@@ -265,7 +299,7 @@ pub struct Diagnosis {
 
 impl Diagnosis {
     /// Creates a diagnosis without fields.
-    pub fn new(code: &str, message: String) -> Diagnosis {
+    pub fn new(code: Code, message: String) -> Diagnosis {
         let cause = Cause::new(code);
         Diagnosis { cause, message }
     }
@@ -286,7 +320,35 @@ impl Diagnosis {
         self.with("error", generalized(&error))
     }
 
-    /// Adds a value that is not part of the fingerprint.
+    /// Sets [`Cause::progress_at`].
+    #[must_use]
+    pub fn with_progress(mut self, at: Time) -> Diagnosis {
+        self.cause.progress_at = Some(at);
+        self
+    }
+
+    /// Sets [`Cause::item`].
+    #[must_use]
+    pub fn with_item(mut self, item: impl fmt::Display) -> Diagnosis {
+        self.cause.item = Some(item.to_string());
+        self
+    }
+
+    /// Sets [`Cause::process`].
+    #[must_use]
+    pub fn with_process(mut self, name: impl fmt::Display) -> Diagnosis {
+        self.cause.process = Some(name.to_string());
+        self
+    }
+
+    /// Sets [`Cause::reason`].
+    #[must_use]
+    pub fn with_reason(mut self, reason: String) -> Diagnosis {
+        self.cause.reason = Some(reason);
+        self
+    }
+
+    /// Adds a value that is displayed, but is not part of the fingerprint.
     #[must_use]
     pub fn with_context(mut self, name: &str, value: impl fmt::Display) -> Diagnosis {
         let context = &mut self.cause.context;
@@ -339,9 +401,6 @@ impl Diagnosis {
 /// The field that [`Cause::with_other_causes`] adds.
 pub(crate) const OTHERS: &str = "others";
 
-/// The context key for the ensemble's phase at the time of the violation.
-pub(crate) const PHASE: &str = "phase";
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -349,7 +408,7 @@ mod tests {
 
     #[test]
     fn the_shape_has_the_fields_but_not_the_context() {
-        let found = diagnosis!("overlap", "").with("claim", "cache");
+        let found = Diagnosis::new("overlap".into(), "".into()).with("claim", "cache");
         let cause = found.with_context("phase", "election").cause;
         assert_eq!(cause.shape(), "[overlap claim=\"cache\"]");
     }
@@ -370,7 +429,7 @@ mod tests {
             }),
             ..Presentation::default()
         };
-        let cause = Cause::new("stuck").with_presentation(|empty| *empty = shown.clone());
+        let cause = Cause::new("stuck".into()).with_presentation(|empty| *empty = shown.clone());
         let stored = Cause::parse(&cause.to_string()).expect("the displayed cause parses");
         assert_eq!(stored.presentation(), shown);
         assert_eq!(stored.shape(), "[stuck]");

@@ -8,6 +8,7 @@ pub use crate::cause::facts::{ClaimName, Facts, HostName, Subject, Untyped};
 
 use super::committed_log::TxnKind;
 use crate::Zxid;
+use crate::cause::Code;
 use crate::cause::{Cause, Diagnosis};
 use crate::recording::{Place, Recording};
 
@@ -54,15 +55,8 @@ impl Cause {
     /// Returns the time at which the lost item was submitted, or `None` for any other violation.
     #[doc(hidden)]
     pub fn submission(&self) -> Option<crate::Time> {
-        self.last_progress()
-            .filter(|_| self.code == "never-processed")
-    }
-
-    /// Returns the time of the last progress, or `None` unless the violation is a lack of it.
-    #[doc(hidden)]
-    pub fn last_progress(&self) -> Option<crate::Time> {
-        let text = self.context.get("progress-us")?;
-        text.parse().ok().map(crate::Time)
+        self.progress_at
+            .filter(|_| self.code == Code::NeverProcessed)
     }
 }
 
@@ -116,11 +110,11 @@ pub fn assert_facts_match(cause: &Cause, message: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{SessionId, diagnosis};
+    use crate::SessionId;
 
     #[test]
     fn facts_are_in_json_but_not_in_the_displayed_form() {
-        let found = diagnosis!("lost", "").about((Zxid(2), "/a", SessionId(7)));
+        let found = Diagnosis::new("lost".into(), "".into()).about((Zxid(2), "/a", SessionId(7)));
         let cause = found.about_first(Zxid(3)).about_host("app-1").cause;
         assert_eq!(cause.to_string(), r#"[lost | report-host-0="app-1"]"#);
         let json = serde_json::to_string(&cause).expect("a cause serializes");
@@ -131,13 +125,13 @@ mod tests {
         let read: Cause = serde_json::from_str(&json).expect("a cause");
         assert_eq!(facts_of(&read), facts_of(&cause));
         assert_eq!(read.presentation().hosts, ["app-1"]);
-        assert!(read.context.is_empty());
+        assert_eq!(read.stored_context().len(), 1);
     }
 
     #[test]
     fn only_a_cause_that_was_stored_without_facts_lacks_them() {
         let read = |json: &str| serde_json::from_str::<Cause>(json).expect("a cause");
-        let json = serde_json::to_string(&Cause::new("lost")).expect("a cause serializes");
+        let json = serde_json::to_string(&Cause::new("lost".into())).expect("a cause serializes");
         assert!(!lacks_facts(&read(&json)));
         assert!(lacks_facts(&read(r#"{"code":"lost"}"#)));
         assert!(lacks_facts(&Cause::parse("[lost]").expect("a cause")));

@@ -5,7 +5,8 @@
 //! the fingerprint. A fingerprint depends only on the run's report, is the same on every machine,
 //! and does not depend on the wording of any message.
 
-use crate::cause::{Cause, PHASE};
+use crate::cause::Cause;
+pub use crate::cause::EnsemblePhase;
 use crate::redaction::is_same_text;
 use crate::run::timeline::TimelineEvent;
 use crate::run::{CheckId, CheckKind, RunReport, TimelineEntry, Topic, Verdict};
@@ -26,39 +27,6 @@ pub struct Fingerprint {
     pub phase: EnsemblePhase,
 }
 
-/// The phase of the ensemble's most advanced server when a check failed.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum EnsemblePhase {
-    /// There is no leader.
-    Election,
-    /// A leader is elected, but still in discovery or synchronization.
-    Synchronization,
-    /// A leader is established.
-    Broadcast,
-    /// The run produced no report, or the phase is irrelevant to its check.
-    Unknown,
-}
-
-impl EnsemblePhase {
-    /// The phase's name, as in JSON.
-    pub const fn word(self) -> &'static str {
-        match self {
-            EnsemblePhase::Election => "election",
-            EnsemblePhase::Synchronization => "synchronization",
-            EnsemblePhase::Broadcast => "broadcast",
-            EnsemblePhase::Unknown => "unknown",
-        }
-    }
-
-    /// The phase with this [`word`](EnsemblePhase::word), or `Unknown` for any other text.
-    pub fn from_word(word: &str) -> EnsemblePhase {
-        use EnsemblePhase::{Broadcast, Election, Synchronization, Unknown};
-        let mut phases = [Election, Synchronization, Broadcast].into_iter();
-        phases.find(|phase| phase.word() == word).unwrap_or(Unknown)
-    }
-}
-
 impl RunReport {
     /// The fingerprint of a failed run, or `None` if it passed or has no violation.
     ///
@@ -76,8 +44,7 @@ impl RunReport {
                 phase: phase_at(&self.timeline, violation.at_ms),
             });
         };
-        let phase = cause.context.get(PHASE).map_or("", String::as_str);
-        let phase = EnsemblePhase::from_word(phase);
+        let phase = cause.phase.unwrap_or(EnsemblePhase::Unknown);
         Some(Fingerprint::of_cause(&violation.check, &cause, phase))
     }
 }
@@ -182,7 +149,7 @@ mod tests {
             ("stalled-requests", "not-recovered", true),
             ("agreement", "differs", false),
         ] {
-            let of = |phase| Fingerprint::of_cause(check, &Cause::new(code), phase).id();
+            let of = |phase| Fingerprint::of_cause(check, &Cause::new(code.into()), phase).id();
             let ids = [EnsemblePhase::Election, EnsemblePhase::Broadcast].map(of);
             assert_eq!(ids[0] == ids[1], is_same, "{check}");
         }

@@ -41,6 +41,7 @@ pub mod routing;
 pub mod run;
 pub mod seed_cycles;
 pub mod sequential_names;
+pub mod simplify;
 pub mod stack_traces;
 mod stat;
 pub mod symptom;

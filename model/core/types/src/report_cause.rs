@@ -1,6 +1,7 @@
 //! Records the cause of a violation in a run's report, and reads it back.
 
-use crate::cause::{Cause, PHASE};
+use crate::cause::Cause;
+use crate::cause::Code;
 use crate::fingerprint::phase_at;
 use crate::presentation::Presentation;
 use crate::run::{CheckId, CheckReport, RunReport, Verdict};
@@ -13,7 +14,7 @@ impl Cause {
     /// properties have their own codes.
     #[doc(hidden)]
     pub fn is_applications(&self, check: &CheckId) -> bool {
-        check.is_applications() || ["misuse", "not-recovered"].contains(&&*self.code)
+        check.is_applications() || [Code::Misuse, Code::NotRecovered].contains(&self.code)
     }
 }
 
@@ -45,7 +46,7 @@ impl RunReport {
             return;
         };
         let phase = phase_at(&self.timeline, violation.at_ms);
-        cause.context.insert(PHASE.into(), phase.word().into());
+        cause.phase = Some(phase);
         let mut checks = self.checks.iter_mut();
         match checks.find(|check| check.name == violation.check) {
             Some(check) => check.cause = Some(cause),

@@ -11,7 +11,7 @@ pub(crate) mod stored;
 pub mod timeline;
 
 pub use check_id::{CheckId, CheckKind};
-pub use decision::{Class, Finding, MACHINE_PROBLEM, ONLY_ACCEPTED, Role};
+pub use decision::{Class, Finding, ONLY_ACCEPTED, Role};
 
 use crate::Time;
 use crate::cause::Cause;

@@ -3,6 +3,7 @@
 //! A fingerprint also covers a run's other failures, and details that keep the shrinker from
 //! drifting to a different failure. Both vary between the runs of one bug. A *symptom* omits them.
 
+use crate::cause::Code;
 pub use crate::cause::normalization::without_numbers;
 use crate::redaction::is_same_text;
 
@@ -11,10 +12,10 @@ use crate::fingerprint::{EnsemblePhase, Fingerprint};
 use crate::run::Finding;
 
 /// The fields that depend on when a fault fired, by the code of their cause.
-const INCIDENTAL_FIELDS: [(&str, &str); 3] = [
-    ("no-progress", "printed"),
-    ("overlapping-claims", "overlap"),
-    ("vacant", "held"),
+const INCIDENTAL_FIELDS: [(Code, &str); 3] = [
+    (Code::NoProgress, "printed"),
+    (Code::OverlappingClaims, "overlap"),
+    (Code::Vacant, "held"),
 ];
 
 /// Returns the symptom of a violation of `check`, or `None` if `shape` is not a cause.
@@ -36,13 +37,14 @@ pub fn symptom_of(finding: &Finding) -> Option<String> {
 
 /// Returns `cause` with only the fields that belong to its symptom.
 pub fn essential(mut cause: Cause) -> Cause {
-    let code = &*cause.code;
-    (cause.fields).retain(|name, _| name != OTHERS && !INCIDENTAL_FIELDS.contains(&(code, name)));
+    let code = cause.code.clone();
+    (cause.fields)
+        .retain(|name, _| name != OTHERS && !INCIDENTAL_FIELDS.contains(&(code.clone(), name)));
     // Numbered resources, such as shards, share their code.
     if let Some(claim) = cause.fields.get_mut("claim") {
         *claim = without_numbers(claim, '0');
     }
-    if code == "overlapping-claims" {
+    if code == Code::OverlappingClaims {
         let mut holders = ["first", "second"].map(|it| cause.fields.remove(it).unwrap_or_default());
         holders.sort();
         cause = cause.with("holders", holders.join(" "));
@@ -74,7 +76,7 @@ mod tests {
     #[test]
     fn numbered_claims_have_the_same_symptom() {
         for code in ["overlapping-claims", "vacant"] {
-            let of = |claim: &str| essential(Cause::new(code).with("claim", claim));
+            let of = |claim: &str| essential(Cause::new(code.into()).with("claim", claim));
             assert_eq!(of("shard 1"), of("shard 23"));
             assert_ne!(of("shard 1"), of("lease 1"));
         }

@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
+use zabsim_types::cause::Code;
 use zabsim_types::cause::{Diagnosis, digest};
 use zabsim_types::diagnosis;
 use zabsim_types::text::short;
@@ -113,7 +114,7 @@ pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
             Err(error) => {
                 let (text, error) = (excerpt(&line.text), short(error.to_string(), DETAILS_MAX));
                 let found = diagnosis!(
-                    "unreadable",
+                    Unreadable,
                     "{who} wrote the invalid SDK record {text}: {error}"
                 )
                 .about_host(who);
@@ -141,7 +142,7 @@ pub fn check(run: &Observed<'_>) -> (Evaluation, BTreeMap<String, u64>) {
         }
         if marks.len().max(failed.len()) > ASSERTIONS_MAX {
             let found = diagnosis!(
-                "too-many-assertions",
+                TooManyAssertions,
                 "{who} exceeds the limit of {ASSERTIONS_MAX} distinct assertions; move varying \
                  values from messages to details"
             )
@@ -181,7 +182,7 @@ fn describe_failure(who: &str, name: &str, line: &str) -> Diagnosis {
     } else if !details.is_null() {
         message += &format!("; details: {}", short(details.to_string(), DETAILS_MAX));
     }
-    Diagnosis::new("assertion-failed", message)
+    Diagnosis::new(Code::AssertionFailed, message)
         .about_host(who)
         .with("assertion", name.replace('"', ""))
 }

@@ -186,7 +186,7 @@ impl<'a> Claims<'a> {
             });
             let found = match (token, compared) {
                 (Err(_), _) => diagnosis!(
-                    "invalid-token",
+                    InvalidToken,
                     "{who}'s token {} for {what} is not an integer",
                     excerpt(text)
                 ),
@@ -205,7 +205,7 @@ impl<'a> Claims<'a> {
                         return None;
                     }
                     let found = diagnosis!(
-                        "token-not-increasing",
+                        TokenNotIncreasing,
                         "{who} acquired {what} with token {token}, but {} had token {before} at {}",
                         earlier.holder.name,
                         earlier.from
@@ -246,7 +246,7 @@ fn find_conflict(new: &Period<'_>, all: &[&Period<'_>]) -> Option<Diagnosis> {
         };
         return Some(
             diagnosis!(
-                "shared-and-exclusive",
+                SharedAndExclusive,
                 "{writer} holds {} exclusively while {reader} shares it",
                 excerpt(&new.what)
             )
@@ -267,7 +267,7 @@ fn find_conflict(new: &Period<'_>, all: &[&Period<'_>]) -> Option<Diagnosis> {
         let names = holders.keys().map(ToString::to_string).collect();
         let holders: Vec<String> = holders.into_values().map(since).collect();
         diagnosis!(
-            "too-many-holders",
+            TooManyHolders,
             "{} has {} holders, but the limit is {limit}: {}",
             excerpt(&new.what),
             holders.len(),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use zabsim_types::Time;
+use zabsim_types::cause::Code;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::run::Verdict;
 use zabsim_types::text::{quoted, short};
@@ -82,7 +83,7 @@ impl Evaluation {
         let listed = self.failing(distinct.by_ref().take(DISTINCT_MAX));
         let message = format!("there are more than {DISTINCT_MAX} distinct failures");
         let excess = distinct.next();
-        let excess = excess.map(|(at, _)| (at, Diagnosis::new("too-many-failures", message)));
+        let excess = excess.map(|(at, _)| (at, Diagnosis::new(Code::TooManyFailures, message)));
         listed.failing(excess).repeating(repeats)
     }
 

@@ -91,7 +91,7 @@ fn check_never_printed(run: &Observed<'_>, program: &str, pattern: &Regex) -> Ev
     let failures = lines.map(|line| {
         let (who, text) = (&run.author(line).name, excerpt(&line.text));
         let found = diagnosis!(
-            "forbidden-line",
+            ForbiddenLine,
             "{who} printed {text}, which matches {quoted_pattern}"
         )
         .about_host(who);
@@ -161,7 +161,7 @@ fn check_printed(run: &Observed<'_>, printers: &[Printer<'_>], pattern: &str) ->
     let silent = printers.iter().filter(|printer| printer.times.is_empty());
     let failures = silent.map(|Printer { name, .. }| {
         let found = diagnosis!(
-            "missing-line",
+            MissingLine,
             "{name} never printed a line that matches {quoted_pattern}"
         )
         .about_host(name);
@@ -248,14 +248,13 @@ fn check_recurring(
         let earlier = previous.filter(|at| **at < start);
         let earlier = earlier.map_or(String::new(), |at| format!("; the last one was at {at}"));
         let mut found = diagnosis!(
-            "no-progress",
+            NoProgress,
             "{} printed no line that matches {quoted_pattern} from {start} to {due}, \
              {reason}{earlier}",
             printer.name
         )
         .about_host(printer.name);
-        let progress = previous.map(|at| ("progress-us".into(), at.0.to_string()));
-        found.cause.context.extend(progress);
+        found.cause.progress_at = previous.copied();
         // `printed` becomes part of the failure's fingerprint. Without it, shrinking could turn a
         // stall into a program that never started.
         let printed = if previous.is_some() {
@@ -318,12 +317,12 @@ fn check_processed(
         (
             lines[1].at,
             diagnosis!(
-                "processed-twice",
+                ProcessedTwice,
                 "item {item} was processed {first}, and again {second}"
             )
             .about_host(&run.author(lines[0]).name)
             .about_host(&run.author(lines[1]).name)
-            .with_context("item", name),
+            .with_item(name),
         )
     });
     let (done, mut lost): (Vec<_>, Vec<_>) = submitted
@@ -346,15 +345,15 @@ fn check_processed(
         .chain(lost.iter().skip(LOST_MAX).last());
     let first_lost = reported.map(|(item, lines)| {
         let found = diagnosis!(
-            "never-processed",
+            NeverProcessed,
             "item {} was submitted {} and never processed ({} of {examined} items)",
             excerpt(item),
             author_and_time(lines[0]),
             lost.len()
         )
         .about_host(&run.author(lines[0]).name)
-        .with_context("progress-us", lines[0].at.0)
-        .with_context("item", short(item.to_string(), EXCERPT_CHARS_MAX));
+        .with_progress(lines[0].at)
+        .with_item(short(item.to_string(), EXCERPT_CHARS_MAX));
         let others = run
             .copies_of(processor)
             .filter(|it| it.0 != lines[0].instance);

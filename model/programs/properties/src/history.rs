@@ -22,6 +22,7 @@ use zabsim_model::intake::source::Source;
 use zabsim_model::intake::verdict::{self, Verdict};
 use zabsim_model::intake::{InputError, brief, by_key};
 use zabsim_model::linear::Effort;
+use zabsim_types::cause::Code;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
 
@@ -123,7 +124,7 @@ impl Model {
             .find(|copy| copy.has_clock_fault)
         {
             let found = diagnosis!(
-                "unreliable-times",
+                UnreliableTimes,
                 "a fault changed the clock that {}'s start and end times come from; write `invoke` \
                  entries, or set `protected = true`",
                 copy.name
@@ -150,7 +151,7 @@ impl Model {
             Verdict::Illegal(example) => Some(merged.explain(&example)),
             Verdict::Unknown { reached, of, .. } => {
                 let found = diagnosis!(
-                    "search-limit",
+                    SearchLimit,
                     "the linearizability search reached its limit after {reached} of {of} events; \
                      use more keys or fewer concurrent clients"
                 );
@@ -161,7 +162,7 @@ impl Model {
             .find(|copy| copy.running_since.is_some() || !copy.interrupted_starts.is_empty());
         Ok(match (violation, stopped) {
             (Some((at, mut found)), Some(copy)) => {
-                found.cause.code = "incomplete-history".into();
+                found.cause.code = Code::IncompleteHistory;
                 found.message += &format!(
                     "; but {} was stopped, so an operation may be missing: write `invoke` entries, \
                      or set `protected = true` and let the client exit",
@@ -214,7 +215,7 @@ fn find_lost_elements(calls: &Calls, object: Object) -> Result<Option<Diagnosis>
         let dequeues = count_indeterminate("dequeue");
         (count_indeterminate("drain") == 0 && left.elements.len() > dequeues).then(|| {
             diagnosis!(
-                "lost-elements",
+                LostElements,
                 "a drain did not return the acknowledged elements {}; indeterminate dequeues can \
                  explain {dequeues} of them",
                 brief(&left.elements.into())

@@ -231,7 +231,7 @@ fn report_at(run: &Observed<'_>, index: usize) -> Option<(Time, Diagnosis)> {
     );
     let location = place.map_or(String::new(), |place| format!(" in {}", shown(place)));
     let found = diagnosis!(
-        "sanitizer-report",
+        SanitizerReport,
         "{tool} found a bug in {}: {kind}{location}",
         author.name
     );

@@ -16,7 +16,7 @@ use zabsim_types::{SessionId, Time, Unaware, Xid, Zxid};
 
 /// Returns the code of the first failure, or `None` if the property holds.
 pub(crate) fn failure_code(result: &Evaluation) -> Option<&str> {
-    Some(&result.failures.first()?.diagnosis.cause.code)
+    Some(result.failures.first()?.diagnosis.cause.code.name())
 }
 
 /// Returns a fault-free run of 100 microseconds in which one program is still running.

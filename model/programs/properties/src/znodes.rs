@@ -6,6 +6,7 @@ use crate::spec::{VIEW, ViewedPart};
 use regex::Regex;
 use std::collections::BTreeMap;
 use zabsim_model::{CommittedTxn, TxnKind};
+use zabsim_types::cause::Code;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::text::duration;
 use zabsim_types::{SessionId, Time, diagnosis, parent_of};
@@ -214,16 +215,18 @@ pub(crate) fn check_exists(
 fn describe_missing(node: &Node<'_>, children: Option<u32>, when: &str) -> Diagnosis {
     let (path, count) = (node.path, node.children.len());
     let (Some(_), Some(wanted)) = (node.data, children) else {
-        return diagnosis!("missing-znode", "{path} does not exist {when}");
+        return diagnosis!(MissingZnode, "{path} does not exist {when}");
     };
     let code = match count < wanted as usize {
-        true => "too-few-children",
-        false => "too-many-children",
+        true => Code::TooFewChildren,
+        false => Code::TooManyChildren,
     };
-    diagnosis!(
+    Diagnosis::new(
         code,
-        "the number of children of {path} is {count} instead of {wanted} {when}: {}",
-        excerpt(&node.view(ViewedPart::Children))
+        format!(
+            "the number of children of {path} is {count} instead of {wanted} {when}: {}",
+            excerpt(&node.view(ViewedPart::Children))
+        ),
     )
 }
 
@@ -271,11 +274,11 @@ pub(crate) fn check_views(
         let (who, actual) = (&copy.name, excerpt(&node.view(of)));
         let found = match last {
             None => diagnosis!(
-                "no-view",
+                NoView,
                 "{who} printed no view of {path} since it started at {since}; the tree has {actual}"
             ),
             Some((at, _)) => diagnosis!(
-                "stale-view",
+                StaleView,
                 "{who}'s last view of {path} is {}, printed at {at}; the tree has {actual}, and \
                  has differed from that view for at least {}",
                 excerpt(&view),

@@ -7,7 +7,7 @@ use crate::znode::constraints::ObservedChange;
 use crate::znode::constraints::local_sessions::SessionLifetime;
 use std::borrow::Cow;
 use zabsim_collections::CompactSort;
-use zabsim_guarantees::{TxnKind, backtracking, life_of};
+use zabsim_guarantees::{TxnKind, life_of};
 use zabsim_types::{CONFIG_NODE, ErrorCode, Op, OpResult, Reply, SessionId, Xid, ZPath, Zxid};
 
 /// A possible transaction in a gap.
@@ -151,7 +151,7 @@ impl<'h, 'a> Search<'h, 'a> {
             all.append(&mut rejections);
         }
         all.append(&mut of_initial_tree);
-        backtracking::keep_journal(&mut self.model);
+        self.model.keep_journal();
         let mut fitting = Vec::with_capacity(all.len());
         for candidate in all {
             if let Some(priority) = self.try_candidate(state, &candidate, is_optional) {
@@ -159,7 +159,7 @@ impl<'h, 'a> Search<'h, 'a> {
             }
         }
         if !self.has_choices() {
-            backtracking::stop_journal(&mut self.model);
+            self.model.stop_journal();
         }
         if self.lookahead.is_some() {
             // The sort is stable, so candidates without a deadline keep their order.
@@ -243,7 +243,7 @@ impl<'h, 'a> Search<'h, 'a> {
         is_optional: bool,
     ) -> Option<Priority> {
         let (stamp, _, op) = self.candidate_request(state, candidate);
-        let mark = backtracking::mark(&self.model);
+        let mark = self.model.mark();
         let priority = match (candidate, op) {
             (_, Some(op)) => {
                 if stamp.session != SessionId::NONE && !self.model.has_session(stamp.session) {
@@ -281,7 +281,7 @@ impl<'h, 'a> Search<'h, 'a> {
                 return has_no_observed_change.then_some(Priority::by(Zxid::NO_STATE));
             }
         };
-        backtracking::roll_back_to(&mut self.model, mark);
+        self.model.roll_back_to(mark);
         priority
     }
 

@@ -17,7 +17,7 @@ use crate::znode::constraints::UnansweredUpdate;
 use std::sync::Arc;
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_guarantees::history::{Call, History, Outcome};
-use zabsim_guarantees::{backtracking, stat_of};
+use zabsim_guarantees::stat_of;
 use zabsim_types::{ErrorCode, Op, Reply, SessionId, Stat, WatchKind, ZPath, Zxid, parent_of};
 
 /// The observations of one path.
@@ -293,7 +293,7 @@ impl Lookahead {
     /// Like `deadline`, for the creation of a child of `path`.
     fn child_count_deadline(&self, model: &Model, path: &str, at: Zxid) -> Option<Zxid> {
         let (Some(observations), Some((created_by, creates))) =
-            (self.by_path.get(path), backtracking::creates(model, path))
+            (self.by_path.get(path), model.creates(path))
         else {
             return Some(Zxid::NO_STATE);
         };
@@ -315,7 +315,7 @@ impl Lookahead {
     /// Like `deadline`, for a change of the data of `path`.
     fn version_deadline(&self, model: &Model, path: &str, at: Zxid) -> Option<Zxid> {
         let (Some(observations), Some((created_by, version))) =
-            (self.by_path.get(path), backtracking::version(model, path))
+            (self.by_path.get(path), model.version(path))
         else {
             return Some(Zxid::NO_STATE);
         };

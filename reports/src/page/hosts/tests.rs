@@ -121,7 +121,7 @@ impl Run {
 
     /// Gives the run a violation that concerns the claims on `office`.
     fn fail_on_office(&mut self, at: u64) {
-        let cause = Cause::new("claims").with("claim", "office");
+        let cause = Cause::new("claims".into()).with("claim", "office");
         self.fail(at, Verdict::Fail, cause);
     }
 
@@ -345,8 +345,8 @@ fn a_failed_program_opens_on_its_lost_connection() {
     run.connect(2, 1, Some(75));
     run.fault(period(70, 72));
     run.fault(period(78, 79));
-    let mut cause = Cause::new("exited");
-    cause.context.insert("process".into(), "b".into());
+    let mut cause = Cause::new("exited".into());
+    cause.process = Some("b".into());
     run.fail(80, Verdict::Crashed, cause);
     assert_eq!(run.view().focus.hosts, [1]);
     assert_eq!(run.window(), [69, 81]);
@@ -356,7 +356,7 @@ fn a_failed_program_opens_on_its_lost_connection() {
 fn only_a_stuck_run_opens_on_a_fault_that_ended_long_ago() {
     let mut run = Run::passing();
     run.fault(period(40, 45));
-    run.fail(90, Verdict::Stuck, Cause::new("stuck"));
+    run.fail(90, Verdict::Stuck, Cause::new("stuck".into()));
     assert_eq!(run.window(), [35, 95]);
     crate::text::tests::load_with_verdict(&mut run.report, Verdict::Fail, false);
     assert_eq!(run.window(), [0, 99]);

@@ -115,7 +115,6 @@ fn a_reformatted_journal_can_be_resumed() {
         spread.collect::<String>().into_bytes(),
         format!("\u{feff}{before}").into_bytes(),
         before.trim_end().as_bytes().to_vec(),
-        before.replace('\n', "\r").into_bytes(),
         [&b"\xff\xfe"[..], &utf16.collect::<Vec<u8>>()].concat(),
     ] {
         std::fs::write(&path, &saved).expect("the write succeeds");

@@ -4,13 +4,11 @@
 //! | --- | --- |
 //! | Missed entry N of a checklist | The coverage mark `not-exercised-N` |
 //! | Warnings and fault coverage | `warnings.json` and `coverage.json`, for the whole campaign |
-//! | The fields that schemas 4 and 5 added | The object `extras` in each line |
 
 use crate::files::{COVERAGE, WARNINGS, read_table};
 use crate::header::{Header, JOURNAL_SCHEMA};
 use crate::record::RunRecord;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
@@ -23,40 +21,6 @@ const SCHEMAS_WITH_FILES: Range<u32> = 3..6;
 /// Whether a mark stands for a missed subject rather than for a code path.
 pub fn is_subject_mark(name: &str) -> bool {
     name.starts_with(NOT_EXERCISED)
-}
-
-/// Moves a line's `extras` to their current places. Leaves invalid data for the parser to reject.
-pub(super) fn move_extras(line: &mut Value) {
-    let content = line.as_object_mut().and_then(|it| it.values_mut().next());
-    let Some(Value::Object(fields)) = content.filter(|it| it["extras"].is_object()) else {
-        return;
-    };
-    let Some(Value::Object(extras)) = fields.remove("extras") else {
-        return;
-    };
-    for (key, value) in extras {
-        let failure = fields.get_mut("failure").and_then(Value::as_object_mut);
-        match (&*key, failure) {
-            ("failed_property", Some(failure)) => failure.insert("property".into(), value),
-            ("other_failures", Some(failure)) => failure.insert("others".into(), value),
-            ("failed_at_startup", Some(failure)) => failure.insert("at_startup".into(), value),
-            ("new_states", _) => fields.insert("new".into(), json!({ "states": value })),
-            ("downtime_ms", _) => fields.insert("downtime".into(), claim_downtime(value)),
-            _ => fields.insert(key, value),
-        };
-    }
-}
-
-/// Converts the longest gap of each claim, in milliseconds, to a run's `downtime`.
-fn claim_downtime(mut claims: Value) -> Value {
-    for gap in claims
-        .as_object_mut()
-        .into_iter()
-        .flat_map(|it| it.values_mut())
-    {
-        *gap = json!({ "longest_ms": gap.take() });
-    }
-    json!({ "claims": claims })
 }
 
 /// The part of `warnings.json` that cannot be computed from the journal.

@@ -16,13 +16,9 @@ use crate::results::read_summary;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use zabsim_format::library::read_bounded;
-use zabsim_model::intake::json;
-use zabsim_reports::RUN_BYTES_MAX;
-use zabsim_runner::stored;
+use zabsim_store::fingerprint as stored;
 use zabsim_types::fingerprint::EnsemblePhase;
 use zabsim_types::insights::FailureCause;
-use zabsim_types::run::RunReport;
 use zabsim_types::symptom::symptom;
 
 /// The runs that one or more campaigns saved.
@@ -123,7 +119,7 @@ impl SavedRuns {
         let from_report = || {
             let key = format!("{seed}-{}", identity.get(..IDENTITY_DIGITS)?);
             let dir = self.dirs_by_run_key.get(&key)?;
-            let report = read_report(dir)?;
+            let report = zabsim_store::run::read(&dir.join("run.json")).ok()?;
             let is_this_failure = report.fingerprint()?.shape == failure.shape;
             stored::fingerprint_of_report(&report).filter(|_| is_this_failure)
         };
@@ -153,10 +149,4 @@ fn listed_causes(campaign_dir: &Path) -> Option<Vec<(String, Vec<FailureCause>)>
 fn run_key(dir: &Path) -> Option<&str> {
     let (_fingerprint, key) = dir.file_name()?.to_str()?.split_once('-')?;
     Some(key)
-}
-
-/// Reads the report of the run that is saved in `dir`. Returns `None` if it is missing or invalid.
-fn read_report(dir: &Path) -> Option<RunReport> {
-    let text = read_bounded(&dir.join("run.json"), RUN_BYTES_MAX, "saved run").ok()?;
-    serde_json::from_value(json::document(&text).ok()?).ok()
 }

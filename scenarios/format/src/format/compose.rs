@@ -2,12 +2,12 @@
 
 use super::BYTES_MAX;
 use super::reader::{Base, FormatError};
-use crate::text_file::{has_extension, read_bounded};
 use std::path::{Path, PathBuf};
 use zabsim_compose::{
     Context, Error, ImageFacts, Options, RunningServers, translate_with_references,
 };
 use zabsim_simulator::image_configuration;
+use zabsim_store::{has_extension, read_bounded};
 use zabsim_types::redaction::is_credential;
 
 /// Whether `path` is a Compose file, a file of Kubernetes manifests, or a directory of those.

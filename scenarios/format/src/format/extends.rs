@@ -5,11 +5,11 @@
 
 use super::reader::{Base, FormatError, Source, Table, Value};
 use super::{BYTES_MAX, compose};
-use crate::text_file::read_bounded;
 use std::path::{Path, PathBuf};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use zabsim_compose::RunningServers;
+use zabsim_store::read_bounded;
 use zabsim_types::error;
 
 /// The maximum number of files that a scenario extends, directly or not.

@@ -241,7 +241,7 @@ pub fn wrong_outcomes(
         let allowed: Vec<String> = allowed.iter().map(Allowed::to_string).collect();
         let op = text::op(&plan.ops[index].op);
         let wrong = diagnosis!(
-            "wrong-op-outcome",
+            WrongOpOutcome,
             "op-{} (client {}, {op}) ended as {found}, expected {}",
             index + 1,
             plan.ops[index].client,

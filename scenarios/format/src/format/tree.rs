@@ -5,7 +5,6 @@
 
 use super::reader::{FormatError, Table};
 use super::{Scenario, tree_file};
-use crate::text_file::has_extension;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::fs::File;
@@ -14,6 +13,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_datadir::{Directory, is_server_data, recover};
 use zabsim_model::{InitialTree, znode};
 use zabsim_simulator::StartingTree;
+use zabsim_store::has_extension;
 use zabsim_types::{CONFIG_NODE, Error, error};
 
 /// A tree that has been read.

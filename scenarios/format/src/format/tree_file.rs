@@ -1,11 +1,11 @@
 //! Reads a tree from a TOML file with a line `"/path" = "data"` for each node.
 
 use super::reader::not_toml;
-use crate::text_file::read_bounded;
 use std::collections::BTreeMap;
 use std::path::Path;
 use toml::{Table, Value};
 use zabsim_model::{InitialNode, InitialTree};
+use zabsim_store::read_bounded;
 use zabsim_types::text::quoted;
 use zabsim_types::{Acl, CONFIG_NODE, Data, Error, Stat, ZPath, Zxid, error, parent_of, validate};
 

@@ -8,11 +8,11 @@
 
 use super::SERVERS_MAX;
 use super::java_properties::{self, Properties};
-use crate::text_file::read_bounded;
 use std::path::Path;
 use zabsim_compose::parse_number;
 use zabsim_simulator::spec::Ensemble;
 use zabsim_simulator::spec::settings::LIMIT_TICKS_MAX;
+use zabsim_store::read_bounded;
 use zabsim_types::access::AccessControl;
 use zabsim_types::text::short;
 use zabsim_types::visible::visible;

@@ -132,6 +132,7 @@ fn sample_faults(plan: &Plan, stream: &mut Stream) -> Vec<Fault> {
             action,
             lasts_us,
             generated: true,
+            aim: None,
         });
         at_us += logarithmic_us(stream, 2_000, gap_us_max);
     }

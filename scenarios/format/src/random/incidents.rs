@@ -83,6 +83,7 @@ pub(super) fn add(plan: &mut Plan, bursts: &[Range<usize>], stream: &mut Stream)
             action,
             lasts_us,
             generated: true,
+            aim: None,
         });
     }
 }

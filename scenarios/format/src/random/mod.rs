@@ -136,6 +136,7 @@ fn add_expiries(plan: &mut Plan, stream: &mut Stream) {
             action: Action::ClientExpire { clients },
             lasts_us: None,
             generated: true,
+            aim: None,
         });
     }
 }

@@ -21,6 +21,7 @@ mod transport;
 
 pub use real_servers::{OnServers, RealServers, first_node};
 
+use crate::serve::served::serve_in_steps;
 use client_replay::ClientBackend;
 use frame_replay::FrameBackend;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -29,7 +30,6 @@ use zabsim_model::conformance::{
     Action, Case, Connect, Difference, Mismatch, Outcome, block_on, run_steps,
 };
 use zabsim_model::{Settings, recorded_configuration};
-use crate::serve::served::serve_in_steps;
 use zabsim_simulator::spec::{Environment, Plan};
 use zabsim_simulator::{DirectedTest, Rules, RunOptions, run_test};
 use zabsim_types::ServerId;

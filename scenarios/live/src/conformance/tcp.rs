@@ -6,14 +6,14 @@
 //! futures are always ready.
 
 use super::transport::{Connection, Transport};
+use crate::serve::http::send_command;
+use crate::serve::served::Served;
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::io;
 use std::net::TcpStream;
 use std::time::Duration;
 use zabsim_model::conformance::Unreadable;
-use crate::serve::http::send_command;
-use crate::serve::served::Served;
 use zabsim_support::nonblocking;
 use zabsim_types::{ClientFrame, Op, ServerFrame, ServerId, Time, Xid};
 use zabsim_wire::ClientConnection;

@@ -13,13 +13,13 @@ use std::path::Path;
 use std::sync::mpsc;
 use zabsim_driver::outputs::{self, Kind};
 use zabsim_format::format::Scenario;
-use zabsim_format::library::read_bounded;
 use zabsim_simulator::debugger::{Debugger, Hold, StoppedRun};
 use zabsim_simulator::recovery::Basis;
 use zabsim_simulator::{
     ExternalInput, HostEvent, HostView, Printed, ProgramEvent, ProgramSpec, RecordedInputs,
     RunContext, parse_seed, read_stacks,
 };
+use zabsim_store::read_bounded;
 use zabsim_types::behavior::{Location, Site, Step};
 use zabsim_types::stack::Stack;
 use zabsim_types::visible::visible_json;

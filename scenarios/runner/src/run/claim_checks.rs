@@ -50,7 +50,7 @@ fn stale_write(
     let mut own = terms.iter().rev();
     let Some(own) = own.find(|term| term.who == client && term.from <= invoked) else {
         return Err(diagnosis!(
-            "op-by-non-holder",
+            OpByNonHolder,
             "op-{} ({client}, {operation}) was issued as the holder of {resource} at {invoked}, \
              but {client} had never held it",
             op + 1
@@ -68,7 +68,7 @@ fn stale_write(
         (
             completed,
             diagnosis!(
-                "write-by-former-holder",
+                WriteByFormerHolder,
                 "{client} executed {operation} at {invoked} as the holder of {resource}, but {} \
                  had taken over at {}; {client} held it {until}. A version check in the request \
                  would have rejected the write",
@@ -180,7 +180,7 @@ pub(crate) fn waits_for_itself(
             None => format!("its other node, {own}, is queued behind that one"),
         };
         let what = format!("has waited since {since} for its own node {before} to be deleted");
-        let found = diagnosis!("waits-for-own-node", "c{client} {what}; {reason}");
+        let found = diagnosis!(WaitsForOwnNode, "c{client} {what}; {reason}");
         let waiting = WaitingClient::new(format!("c{client}"), Some(*since), what);
         Some(
             found

@@ -4,8 +4,8 @@
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use zabsim_format::format::Scenario;
-use zabsim_format::library::read_bounded;
 use zabsim_simulator::{ResolvedCommands, pin_commands, resolve_commands};
+use zabsim_store::read_bounded;
 use zabsim_types::Error;
 
 /// The file's name in the directory of a run.

@@ -14,7 +14,7 @@ pub(super) fn exceeded(expect: &Expect, downtime: &Downtime) -> Vec<Diagnosis> {
         let limit_us = expect.downtime_us.get(subject.name());
         if let Some(&limit_us) = limit_us.filter(|limit_us| longest_us > **limit_us) {
             let found = diagnosis!(
-                "downtime-exceeded",
+                DowntimeExceeded,
                 "{subject} for {} from {}, but `downtime` allows {}",
                 rounded_duration(longest_us),
                 Time::from_ms(gaps.since_ms),
@@ -27,7 +27,7 @@ pub(super) fn exceeded(expect: &Expect, downtime: &Downtime) -> Vec<Diagnosis> {
     if let Some(limit) = expect.expired_sessions.filter(|limit| count > *limit) {
         let noun = if count == 1 { "session" } else { "sessions" };
         exceeded.push(diagnosis!(
-            "sessions-expired",
+            SessionsExpired,
             "{count} {noun} expired, but `expired_sessions` allows {limit}"
         ));
     }

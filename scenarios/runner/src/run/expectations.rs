@@ -14,6 +14,7 @@ use zabsim_model::holders::vacancy;
 use zabsim_simulator::{
     Examiner, ProgramEnd, ProgramEvent, ProgramSpec, RunOutcome, fault_free_period, remove_accepted,
 };
+use zabsim_types::cause::Code;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::downtime::Subject;
 use zabsim_types::facts::facts_of;
@@ -55,7 +56,7 @@ impl Problems {
     /// Records that an expectation could not be evaluated. `key` identifies it in fingerprints, and
     /// `what` names it in the message.
     fn not_evaluated(&mut self, key: &str, what: &str, reason: &str) {
-        let found = diagnosis!("not-evaluated", "{what} was not evaluated: {reason}");
+        let found = diagnosis!(NotEvaluated, "{what} was not evaluated: {reason}");
         self.unexercised.push(found.with("key", key));
     }
 
@@ -140,7 +141,7 @@ impl<'a> Expectations<'a> {
             });
             problems = Problems::default();
             (problems.wrong)
-                .push(Diagnosis::new("wrong-verdict", message).with("expected", expected));
+                .push(Diagnosis::new(Code::WrongVerdict, message).with("expected", expected));
         }
         if is_evaluated(&outcome.report) {
             self.check_events(outcome, &mut problems);
@@ -301,11 +302,10 @@ impl<'a> Expectations<'a> {
         let checks = expect.examine.iter().filter(|name| !has_examined(name));
         if !is_real {
             let marks = marks.map(|mark| {
-                diagnosis!("mark-not-reached", "`{mark}` was not reached").with("mark", mark)
+                diagnosis!(MarkNotReached, "`{mark}` was not reached").with("mark", mark)
             });
             let checks = checks.map(|check| {
-                diagnosis!("check-idle", "the check `{check}` examined nothing")
-                    .with("check", check)
+                diagnosis!(CheckIdle, "the check `{check}` examined nothing").with("check", check)
             });
             problems.unexercised.extend(marks.chain(checks));
             return;
@@ -315,7 +315,7 @@ impl<'a> Expectations<'a> {
             return;
         }
         let found = diagnosis!(
-            "not-reported-by-real-servers",
+            NotReportedByRealServers,
             "`{}` in `reach` or `examine` was not evaluated: real servers do not report their \
              internal state",
             names.join("`, `")

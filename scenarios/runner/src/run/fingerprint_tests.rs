@@ -24,7 +24,7 @@ fn the_most_advanced_server_determines_the_phase() {
     );
     let phase = |at_ms| {
         let mut failed = report.clone();
-        let found = zabsim_types::diagnosis!("a-code", "");
+        let found = zabsim_types::diagnosis!(Unknown, "");
         let finding = Finding::new("a-check", Class::Safety, Time::from_ms(at_ms), found);
         failed.decide(vec![finding], Verdict::Pass);
         failed.fingerprint().map(|of| of.phase)

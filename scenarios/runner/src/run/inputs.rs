@@ -11,12 +11,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use zabsim_format::format::{read_fault, write_fault};
-use zabsim_format::library::read_bounded;
 use zabsim_model::intake::json_lines::{JsonLines, is_surrounding_text};
 use zabsim_model::intake::{json, json_error_message};
 use zabsim_simulator::{
     ConnectionId, ExternalInput, ExternalSettings, HostEvent, ProgramEvent, RecordedInputs,
 };
+use zabsim_store::read_bounded;
 use zabsim_types::{ClaimEnd, ClientFrame, Error, ProgramId, ServerId, SessionId, Time, error};
 
 /// The file name in the directory of a saved run.

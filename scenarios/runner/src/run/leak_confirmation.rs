@@ -59,6 +59,7 @@ fn confirm(scenario: &Scenario, suspect: &SuspectedLeak) -> Option<Warning> {
         },
         lasts_us: None,
         generated: false,
+        aim: None,
     });
     repeated.plan.faults = faults.collect();
     // Scripted operations and holds can refer to the removed faults.

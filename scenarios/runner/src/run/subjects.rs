@@ -11,6 +11,7 @@ use zabsim_format::format::{FaultOutcome, Scenario};
 use zabsim_simulator::account::{Gap, Goal, TestSetup, missed_goals};
 use zabsim_simulator::spec::{Action, Fault};
 use zabsim_types::cause::Cause;
+use zabsim_types::cause::Code;
 use zabsim_types::run::RunReport;
 use zabsim_types::text::{self, quoted};
 use zabsim_types::{CallId, HistoryEvent, HistoryKind, RecipeStep, Time};
@@ -102,13 +103,13 @@ impl Subject {
     /// wording.
     pub fn cause(&self) -> Cause {
         match &self.kind {
-            Kind::Fault(label) => Cause::new("fault-not-triggered").with("fault", label),
-            Kind::Op(call) => Cause::new("op-not-issued").with("call", call.0),
-            Kind::Hold(hold) => Cause::new("hold-not-requested")
+            Kind::Fault(label) => Cause::new(Code::FaultNotTriggered).with("fault", label),
+            Kind::Op(call) => Cause::new(Code::OpNotIssued).with("call", call.0),
+            Kind::Hold(hold) => Cause::new(Code::HoldNotRequested)
                 .with("path", &hold.path)
                 .with("client", hold.client)
                 .with("at-us", hold.at_us),
-            Kind::ClaimedResource(name, _) => Cause::new("never-claimed").with("claim", name),
+            Kind::ClaimedResource(name, _) => Cause::new(Code::NeverClaimed).with("claim", name),
             Kind::Program(goal) => goal.gap.cause.clone(),
         }
     }

@@ -23,7 +23,7 @@ pub(crate) fn untriggered_faults(expect: &Expect, report: &RunReport) -> Vec<Dia
     if expect.every_trigger && !labels.is_empty() {
         unmet.push(
             diagnosis!(
-                "faults-not-triggered",
+                FaultsNotTriggered,
                 "never triggered: `{}`",
                 labels.join("`, `")
             )
@@ -33,7 +33,7 @@ pub(crate) fn untriggered_faults(expect: &Expect, report: &RunReport) -> Vec<Dia
     for label in missing.filter(|label| outcome(label).is_some()) {
         unmet.push(
             diagnosis!(
-                "fault-not-triggered",
+                FaultNotTriggered,
                 "`{label}` was never triggered, but is expected to trigger in every run"
             )
             .with("fault", label),
@@ -54,7 +54,7 @@ pub(crate) fn forbidden_faults(expect: &Expect, plan: &Plan, report: &RunReport)
         });
         let at = line.map_or(String::new(), |line| format!(" at {}", line.at));
         diagnosis!(
-            "forbidden-fault-triggered",
+            ForbiddenFaultTriggered,
             "`{label}` was triggered{at}, but is expected never to trigger"
         )
         .with("fault", label)
@@ -78,7 +78,7 @@ pub(crate) fn wrong_hold_outcomes(
         let allowed: Vec<String> = allowed.iter().map(HoldOutcome::to_string).collect();
         Some(
             diagnosis!(
-                "wrong-hold-outcome",
+                WrongHoldOutcome,
                 "hold-{} (client {}, {} {}, for {}) ended as {found}{}, expected {}",
                 index + 1,
                 hold.client,
@@ -128,7 +128,7 @@ pub(crate) fn wrong_final_nodes(
             (true, ExpectedNode::Gone) => {
                 return Some(
                     diagnosis!(
-                        "wrong-final-node",
+                        WrongFinalNode,
                         "in the final tree, {path} exists, expected absent"
                     )
                     .about(path)
@@ -183,7 +183,7 @@ pub(crate) fn wrong_final_nodes(
         };
         Some(
             diagnosis!(
-                "wrong-final-node",
+                WrongFinalNode,
                 "in the final tree, {path} {found}, expected {expected}"
             )
             .about(path)
@@ -216,7 +216,7 @@ fn describe_writer(zxid: Zxid, history: &[HistoryEvent]) -> String {
 pub(crate) fn duplicate_elements(expect: &Expect, processed: &Processed) -> Option<Diagnosis> {
     let first = processed.twice.first().filter(|_| expect.worked_on_once)?;
     Some(diagnosis!(
-        "element-processed-twice",
+        ElementProcessedTwice,
         "{} of {} elements were processed twice, expected none: {first}",
         processed.twice.len(),
         processed.elements

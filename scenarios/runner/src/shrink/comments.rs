@@ -2,13 +2,13 @@
 //! those comments back.
 
 use super::{Shrunk, State};
-use crate::header::{BEHAVIOR_REMARK, CAUSE_REMARK, remark};
 use crate::run::display_seed;
 use crate::run::fingerprint::EnsemblePhase;
 use crate::verify::situation_comment;
 use zabsim_format::format::{Expect, Scenario};
 use zabsim_reports::{in_words, visible};
 use zabsim_simulator::spec::{Action, Fault};
+use zabsim_store::header::{BEHAVIOR_REMARK, CAUSE_REMARK, remark};
 
 /// The prefix of the comment that marks a scenario as minimal.
 pub(super) const MINIMAL: &str = "1-minimal: ";

@@ -44,11 +44,11 @@ mod simplify;
 #[cfg(test)]
 mod tests;
 
-pub use crate::header::{BEHAVIOR_REMARK, CAUSE_REMARK, SITUATION_REMARK, remark, remarks};
 pub use comments::{comment, header_fingerprint, name, sizes, text};
 pub use output_file::{Kept, is_final, is_minimal, is_partly_shrunk};
 pub use runner::{Attempt, Runner, Threads, attempt};
 pub use zabsim_driver::shrink::{FailingRun, Goal};
+pub use zabsim_store::header::{BEHAVIOR_REMARK, CAUSE_REMARK, SITUATION_REMARK, remark, remarks};
 
 use crate::run::fingerprint::Fingerprint;
 use crate::verify::Situation;

@@ -3,11 +3,11 @@
 
 use super::comments::{MINIMAL, UNFINISHED};
 use super::{Attempt, Runner, Shrunk, State, header_fingerprint, remarks, text};
-use crate::stored::legacy_header_describes;
 use std::path::{Path, PathBuf};
 use zabsim_driver::outputs::{self, Kind};
 use zabsim_format::format::{BYTES_MAX, Scenario};
-use zabsim_format::library::read_bounded;
+use zabsim_store::fingerprint::legacy_header_describes;
+use zabsim_store::read_bounded;
 use zabsim_types::Error;
 
 /// The size of a scenario. Sizes are compared field by field. Workloads come first because one

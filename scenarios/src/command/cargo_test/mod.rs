@@ -13,8 +13,8 @@ use zabsim_driver::cargo::{
     Description, MINIMAL_FILE, REGRESSIONS, Record, Request, RunResponse, SCRIPT_FILE, Task,
 };
 use zabsim_format::format::{BYTES_MAX, Scenario};
-use zabsim_format::library::{has_extension, read_bounded};
 use zabsim_simulator::divergence;
+use zabsim_store::{has_extension, read_bounded};
 use zabsim_types::{Error, error};
 
 const INPUT_HINT: &str =

@@ -10,7 +10,7 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 use std::sync::LazyLock;
 use zabsim_driver::outputs;
-use zabsim_format::library::read_bounded;
+use zabsim_store::read_bounded;
 use zabsim_types::text::quoted;
 use zabsim_types::{Error, error};
 

@@ -12,8 +12,8 @@ use zabsim_campaign::{
     shown_summary,
 };
 use zabsim_driver::outputs::{self, Kind};
-use zabsim_format::library::read_bounded;
 use zabsim_reports::{CampaignPage, campaign_page_with};
+use zabsim_store::read_bounded;
 use zabsim_support::require_contained;
 use zabsim_types::campaign::Summary;
 use zabsim_types::{Error, error};

@@ -4,12 +4,12 @@ use crate::command::saved_run::excerpt::window_note;
 use crate::command::saved_run::{SavedRun, describe_writes, recording_of, violated_guarantee};
 use zabsim_campaign::MINIMAL;
 use zabsim_format::format::Scenario;
-use zabsim_format::library::read_bounded;
 use zabsim_reports::{RunPage, facts, run_page_with_warnings, trim_to_window};
 use zabsim_runner::location;
 use zabsim_runner::run::Finished;
 use zabsim_runner::run::checklist::Checklist;
 use zabsim_simulator::spec::limits::StepWindow;
+use zabsim_store::read_bounded;
 use zabsim_types::redaction::Redactor;
 use zabsim_types::{Error, Time, error};
 

@@ -124,7 +124,7 @@ impl From<SetError> for Problem {
 pub(super) struct FailedRun {
     /// `None` if the seed alone does not reproduce the run.
     pub(super) seed: Option<String>,
-    pub(super) reason: &'static str,
+    pub(super) reason: String,
     pub(super) summary: Text,
     pub(super) hosts: Vec<Host>,
     pub(super) last_events: Vec<Text>,
@@ -150,7 +150,7 @@ impl FailedRun {
         });
         FailedRun {
             seed: None,
-            reason: failure.reason.code(),
+            reason: failure.reason.code().to_string(),
             summary: Text::from(&failure.summary),
             hosts: hosts.collect(),
             last_events: last_events(report, failure),

@@ -102,7 +102,7 @@ fn describe(failure: &Failure, test: &ScenarioTest, out: &Path) -> FailedRun {
         let Failure { check, message, .. } = failure;
         let file = out.join("summary.txt");
         FailedRun {
-            reason: Reason::Violation.code(),
+            reason: Reason::Violation.code().to_string(),
             summary: format!("{check}: {message}\nsee {}", file.display()).into(),
             ..FailedRun::default()
         }

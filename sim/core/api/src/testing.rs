@@ -43,7 +43,7 @@
 //! use std::time::Duration;
 //! use zabsim::recipes::lock::Lock;
 //!
-//! zabsim::check(1..=3, |sim| async move {
+//! zabsim::simulate(1..=3, |sim| async move {
 //!     let (one, two) = (sim.connect().await, sim.connect().await);
 //!     let held = Lock::new(&one, "/locks/ledger").acquire().await.expect("the lock is free");
 //!
@@ -57,6 +57,7 @@
 //!     let next = waiting.await.expect("the lock was released");
 //!     assert!(next.token() > first, "fencing tokens grow");
 //!     next.release().await.expect("the lock is held");
+//!     Ok(())
 //! });
 //! ```
 //!
@@ -70,7 +71,7 @@
 //! use std::time::Duration;
 //! use zabsim::recipes::election::Election;
 //!
-//! zabsim::check([1, 2], |sim| async move {
+//! zabsim::simulate([1, 2], |sim| async move {
 //!     let (one, two) = (sim.connect().await, sim.connect().await);
 //!     let old = Election::new(&one, "/leader", "a").campaign().await.expect("there is no rival");
 //!     let rival = sim.spawn(async move { Election::new(&two, "/leader", "b").campaign().await });
@@ -79,6 +80,7 @@
 //!     let new = rival.await.expect("the rival takes over");
 //!     assert!(new.term() > old.term());
 //!     assert!(!old.is_certain(), "the old leader must stop acting");
+//!     Ok(())
 //! });
 //! ```
 //!
@@ -91,7 +93,7 @@
 //! use std::time::Duration;
 //! use zabsim::types::CreateMode;
 //!
-//! zabsim::ensemble(5).check(1..=2, |sim| async move {
+//! zabsim::ensemble(5).simulate(1..=2, |sim| async move {
 //!     let (admin, app) = (sim.connect().await, sim.connect().await);
 //!     admin.create("/config", "v1", CreateMode::Persistent).await.expect("create succeeds");
 //!     app.sync("/config", Default::default()).await.expect("reaches the leader");
@@ -108,6 +110,7 @@
 //!     changed.await;
 //!     let (data, _) = app.get_data("/config").await.expect("the read succeeds");
 //!     assert_eq!(data.as_deref(), Some(&b"v2"[..]), "the read follows the event");
+//!     Ok(())
 //! });
 //! ```
 
@@ -163,18 +166,15 @@ where
     ensemble(3).simulate(seeds, test);
 }
 
-/// Like [`simulate`], for a body that is `Send` and returns nothing.
-///
-/// Such a test cannot run without its faults for comparison, so each claim of its
-/// [processes](Sim::process) must be held again after the faults, even if their work is done.
+/// Like [`simulate`], for a body that returns nothing.
 ///
 /// # Panics
 /// If the test panics, a check fails, the run stops making progress, or `seeds` is empty.
 #[track_caller]
 pub fn check<F, Fut>(seeds: impl IntoIterator<Item = u64>, test: F)
 where
-    F: Fn(Sim) -> Fut,
-    Fut: Future<Output = ()> + Send + 'static,
+    F: Fn(Sim) -> Fut + Sync,
+    Fut: Future<Output = ()> + 'static,
 {
     ensemble(3).check(seeds, test);
 }
@@ -267,10 +267,11 @@ impl Setup {
     /// # use zabsim_core as zabsim;
     /// zabsim::ensemble(3)
     ///     .script(r#"fault = [{ at = "2s", do = { crash = "leader" }, for = "5s" }]"#)
-    ///     .check([1], |sim| async move {
+    ///     .simulate([1], |sim| async move {
     ///         let first = sim.leader().await;
     ///         sim.sleep(std::time::Duration::from_secs(4)).await;
     ///         assert_ne!(sim.leader().await, first);
+    ///         Ok(())
     ///     });
     /// ```
     ///
@@ -314,24 +315,34 @@ impl Setup {
         F: Fn(Sim) -> Fut + Sync,
         Fut: Future<Output = crate::Result> + 'static,
     {
-        let (closure, variables) = (
-            Closure::new(&self.held, &self.profile),
-            or_fail(Variables::read()),
-        );
+        self.simulate_with(or_fail(Variables::read()), seeds, test);
+    }
+
+    #[track_caller]
+    fn simulate_with<F, Fut>(
+        &self,
+        variables: Variables,
+        seeds: impl IntoIterator<Item = u64>,
+        test: F,
+    ) where
+        F: Fn(Sim) -> Fut + Sync,
+        Fut: Future<Output = crate::Result> + 'static,
+    {
+        let closure = Closure::new(&self.held, &self.profile);
         let create = |sim| -> LocalBody { Box::pin(test(sim)) };
         let code: Code<'_> = &|run| closure.prepare_local(run, &create);
         self.run_closure(variables, &mut seeds.into_iter(), (&closure, code));
     }
 
-    /// Like [`simulate`](Self::simulate), for a body that is `Send` and returns nothing.
+    /// Like [`simulate`](Self::simulate), for a body that returns nothing.
     ///
     /// # Panics
     /// In the same cases as [`check`].
     #[track_caller]
     pub fn check<F, Fut>(self, seeds: impl IntoIterator<Item = u64>, test: F)
     where
-        F: Fn(Sim) -> Fut,
-        Fut: Future<Output = ()> + Send + 'static,
+        F: Fn(Sim) -> Fut + Sync,
+        Fut: Future<Output = ()> + 'static,
     {
         self.check_with(or_fail(Variables::read()), seeds, test);
     }
@@ -343,12 +354,16 @@ impl Setup {
         seeds: impl IntoIterator<Item = u64>,
         test: F,
     ) where
-        F: Fn(Sim) -> Fut,
-        Fut: Future<Output = ()> + Send + 'static,
+        F: Fn(Sim) -> Fut + Sync,
+        Fut: Future<Output = ()> + 'static,
     {
-        let closure = Closure::new(&self.held, &self.profile);
-        let code: Code<'_> = &|run| closure.prepare(run, Box::new(|sim| Box::pin(test(sim))));
-        self.run_closure(variables, &mut seeds.into_iter(), (&closure, code));
+        self.simulate_with(variables, seeds, |sim| {
+            let body = test(sim);
+            async move {
+                body.await;
+                Ok(())
+            }
+        });
     }
 
     fn session<'a>(&'a self, code: Code<'a>, variables: Variables) -> Session<'a> {

@@ -7,6 +7,7 @@ use zabsim_engine::account::{Account, Warning};
 use zabsim_engine::environment::external::{ProgramEnd, RecordedInputs};
 use zabsim_types::behavior::Behavior;
 use zabsim_types::cause::Cause;
+use zabsim_types::cause::Code;
 use zabsim_types::fingerprint::Fingerprint;
 use zabsim_types::run::{RunReport, Verdict};
 
@@ -92,13 +93,13 @@ pub enum Reason {
 
 impl Reason {
     /// Returns the stable name in events and fingerprints.
-    pub fn code(self) -> &'static str {
+    pub fn code(self) -> Code {
         match self {
-            Reason::Violation => "violation",
-            Reason::HostFailed => "host-failed",
-            Reason::ExitedEarly => "exited-early",
-            Reason::NeverStarted => "never-started",
-            Reason::NotReproduced => "not-reproduced",
+            Reason::Violation => Code::Violation,
+            Reason::HostFailed => Code::HostFailed,
+            Reason::ExitedEarly => Code::ExitedEarly,
+            Reason::NeverStarted => Code::NeverStarted,
+            Reason::NotReproduced => Code::NotReproduced,
         }
     }
 }

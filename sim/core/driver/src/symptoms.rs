@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use zabsim_types::behavior::Behavior;
 use zabsim_types::cause::Cause;
+use zabsim_types::cause::Code;
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::redaction::is_same_text;
 use zabsim_types::run::RunReport;
@@ -78,7 +79,7 @@ impl Symptom {
         Some(Symptom {
             check: check.into(),
             phase: EnsemblePhase::from_word(phase),
-            code,
+            code: code.to_string(),
             fields,
         })
     }
@@ -99,11 +100,11 @@ impl Symptom {
 
 /// Returns the fingerprint of a run that did not meet its expectations, even if every check passed.
 pub fn fingerprint_of(report: &RunReport) -> Fingerprint {
-    report.fingerprint().unwrap_or_else(|| unmet("unmet"))
+    report.fingerprint().unwrap_or_else(|| unmet(Code::Unmet))
 }
 
 /// Returns the fingerprint of a failure without a violation.
-pub(crate) fn unmet(code: &str) -> Fingerprint {
+pub(crate) fn unmet(code: Code) -> Fingerprint {
     Fingerprint::of_cause("expectation", &Cause::new(code), EnsemblePhase::Unknown)
 }
 
@@ -130,7 +131,11 @@ mod tests {
     fn only_the_code_makes_a_truncation() {
         let name = "an unknown [unreadable] key";
         for (code, expected) in [("unreadable", true), ("stale-read", false)] {
-            let text = symptom(name, &Cause::new(code).with("key", name).shape(), "unknown");
+            let text = symptom(
+                name,
+                &Cause::new(code.into()).with("key", name).shape(),
+                "unknown",
+            );
             let parsed = text.as_deref().and_then(Symptom::parse).expect("a symptom");
             assert_eq!((&*parsed.check, parsed.is_truncation()), (name, expected));
         }

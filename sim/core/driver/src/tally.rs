@@ -7,6 +7,7 @@ use crate::result::{Outcome, RunResult};
 use std::collections::BTreeMap;
 use zabsim_engine::account::{Account, Conclusion, Gap, ReportedWarnings, Rule};
 use zabsim_types::cause::Cause;
+use zabsim_types::cause::Code;
 
 /// The results of a set's runs so far.
 #[derive(Default, Debug)]
@@ -168,7 +169,7 @@ fn add_unused(remarks: &Remarks, conclusion: &mut Conclusion) -> Vec<Gap> {
     let gaps = Vec::from_iter(unused(&remarks.claims).map(|what| Gap {
         hint: format!("write `with host.claim(\"{what}\"):`"),
         ..Gap::of_declared(
-            Cause::new("claim-never-entered").with("claim", what),
+            Cause::new(Code::ClaimNeverEntered).with("claim", what),
             format!("the claim \"{what}\" was never entered, so no host held it"),
         )
     }));

@@ -277,6 +277,8 @@ pub struct Fault {
     /// Whether zabsim generated the fault. A scripted fault that never fires is reported, but a
     /// generated one is not.
     pub generated: bool,
+    /// The kind of aimed fault that this one is or belongs to, such as `lose-reply`, if any.
+    pub aim: Option<&'static str>,
 }
 
 /// The condition that fires a fault.
@@ -582,6 +584,7 @@ impl Plan {
                     action: Action::Mark,
                     lasts_us: None,
                     generated: false,
+                    aim: None,
                 });
             }
         }

@@ -31,7 +31,7 @@ pub(super) fn on_delivered(
         .is_some();
     check_log.require(ID, committed, || {
         diagnosis!(
-            "delivered-uncommitted",
+            DeliveredUncommitted,
             "{server} delivers {zxid}, which is not in the committed sequence (last zxid {})",
             ensemble.transactions.last_committed()
         )

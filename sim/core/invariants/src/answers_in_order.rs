@@ -90,7 +90,7 @@ pub(super) fn on_server_frame(
         let requested = Some(connection.requested_session)
             .filter(|requested| connection.session.is_none() && *requested != SessionId::NONE);
         diagnosis!(
-            "unexpected-frame",
+            UnexpectedFrame,
             "{server} {action} on a connection whose client waits for {expected}"
         )
         .about((server, accepted, requested))
@@ -108,7 +108,7 @@ pub(super) fn on_client_abort(
 ) {
     check_log.violate(ID, || {
         diagnosis!(
-            "rejected-by-client",
+            RejectedByClient,
             "client {} closes its connection to {server}, which {reason}",
             client.0
         )

@@ -119,7 +119,7 @@ pub(super) fn on_server_frame(
         let unchanged = (*xid, ensemble.transactions.configs().count());
         check_log.require(ID, connection.unopposed_reconfig != Some(unchanged), || {
             diagnosis!(
-                "no-reconfig-in-progress",
+                NoReconfigInProgress,
                 "{server} rejects a reconfiguration with ReconfigInProgress, although the leader \
                  had applied all earlier ones when the request arrived"
             )
@@ -150,7 +150,7 @@ pub(super) fn on_disruption(
             ),
         };
         diagnosis!(
-            "disruption-without-fault",
+            DisruptionWithoutFault,
             "{server} {what}, although no recent fault can explain it"
         )
         .about((server, peer))

@@ -50,7 +50,7 @@ impl ClientLimits {
         let (open, limit) = (self.count(server), service.connections_max);
         check_log.require(ID, open > limit, || {
             diagnosis!(
-                "rejected-below-limit",
+                RejectedBelowLimit,
                 "{server} rejects a connection as one too many, although it is within the limit \
                  of {limit}"
             )
@@ -70,7 +70,7 @@ impl ClientLimits {
         let (open, limit) = (self.count(server), service.connections_max);
         check_log.require(ID, open <= limit, || {
             diagnosis!(
-                "too-many-connections",
+                TooManyConnections,
                 "{server} has {open} client connections, but its limit is {limit}"
             )
             .about(server)
@@ -83,7 +83,7 @@ impl ClientLimits {
         {
             check_log.require(ID, granted_ms == expected_ms, || {
                 diagnosis!(
-                    "timeout-not-clamped",
+                    TimeoutNotClamped,
                     "{server} grants a session timeout of {granted_ms} ms for a request of \
                      {requested_ms} ms; expected {expected_ms} ms"
                 )

@@ -31,7 +31,7 @@ pub(super) fn on_learned(
             .is_some_and(|known_txn| known_txn.commit_index().is_some());
     check_log.require(ID, known, || {
         diagnosis!(
-            "unknown-commit",
+            UnknownCommit,
             "{server} treats {zxid} as committed, but no leader has committed it; the last commit \
              is {}",
             ensemble.transactions.last_committed()
@@ -52,7 +52,7 @@ pub(super) fn on_synchronized(
     let sync_point = ensemble.server(leader).learner_progress(learner).sync_point;
     check_log.require(ID, applied >= sync_point, || {
         diagnosis!(
-            "newleader-acked-before-apply",
+            NewleaderAckedBeforeApply,
             "{learner} acknowledges NEWLEADER while its \
              tree is at {applied}; {leader} synchronized it up to {sync_point}"
         )
@@ -68,7 +68,7 @@ pub(super) fn on_serving(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, 
     let s = ensemble.server(server);
     check_log.require(ID, s.applied <= s.committed, || {
         diagnosis!(
-            "serves-uncommitted",
+            ServesUncommitted,
             "{server} begins to serve with a tree at {}, but its commit point is {}",
             s.applied,
             s.committed
@@ -85,7 +85,7 @@ pub(super) fn on_serving(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, 
     };
     check_log.require(ID, s.applied >= announced, || {
         diagnosis!(
-            "serves-stale-tree",
+            ServesStaleTree,
             "{server} begins to serve with a tree at {}; {leader} had announced commits up to \
              {announced} before UPTODATE",
             s.applied

@@ -68,7 +68,7 @@ fn check_quorum(
         || {
             add_trigger(
                 diagnosis!(
-                    "not-durable-on-quorum",
+                    NotDurableOnQuorum,
                     "{last} is committed but durable only on {}, which is not a quorum",
                     ensemble.format_servers(holds_last_commit)
                 )

@@ -21,7 +21,7 @@ pub(super) const ABOUT: &str = "a server's commit point never decreases.";
 pub(super) fn on_committed(check_log: &mut CheckLog, server: ServerId, before: Zxid, zxid: Zxid) {
     check_log.require(ID, zxid >= before, || {
         diagnosis!(
-            "commit-point-decreased",
+            CommitPointDecreased,
             "{server}'s commit point decreases from {before} to {zxid}"
         )
         .about(server)
@@ -34,7 +34,7 @@ pub(super) fn on_serving(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, 
     let server = ensemble.server(server);
     check_log.require(ID, server.committed >= server.delivered, || {
         diagnosis!(
-            "commit-point-below-delivered",
+            CommitPointBelowDelivered,
             "{} resumes serving with commit point {}, although it has already delivered {}",
             server.id,
             server.committed,

@@ -83,7 +83,7 @@ impl DiskOnlyRecovery {
             Err(reason) => {
                 check_log.require(ID, server.may_misread(), || {
                     diagnosis!(
-                        "recovery-failed",
+                        RecoveryFailed,
                         "{id} could not restart from its disk, which is undamaged: {reason}"
                     )
                     .about(id)
@@ -121,7 +121,7 @@ impl DiskOnlyRecovery {
             let tail = server.disk.history.durable_tail();
             check_log.require(ID, server.applied == tail, || {
                 diagnosis!(
-                    "tree-differs-from-disk",
+                    TreeDiffersFromDisk,
                     "{id} starts an election with a tree at {}; a restart would recover {tail}",
                     server.applied
                 )
@@ -155,7 +155,7 @@ impl DiskOnlyRecovery {
             Err(reason) => {
                 check_log.violate(ID, || {
                     diagnosis!(
-                        "recovery-failed",
+                        RecoveryFailed,
                         "{id} could not restart from its disk, which is undamaged: {reason}"
                     )
                     .about(id)
@@ -175,7 +175,7 @@ impl DiskOnlyRecovery {
             last == tail || has_pending_change && low <= last && last <= high,
             || {
                 diagnosis!(
-                    "recovered-tail-differs",
+                    RecoveredTailDiffers,
                     "{id} would restart with a history that ends with {last}; its log is durable \
                      up to {tail}"
                 )
@@ -238,7 +238,7 @@ impl DiskOnlyRecovery {
             let on_disk = files.get(&name).map_or(&[][..], |bytes| bytes);
             check_log.require(ID, on_disk.len() as u64 >= synced, || {
                 diagnosis!(
-                    "synced-bytes-missing",
+                    SyncedBytesMissing,
                     "{id}'s {name} has {} durable bytes; {synced} were synced",
                     on_disk.len()
                 )
@@ -253,7 +253,7 @@ impl DiskOnlyRecovery {
                 let same = ensemble.holds(history, record.zxid, record.hash);
                 check_log.require(ID, same, || {
                     diagnosis!(
-                        "record-bytes-differ",
+                        RecordBytesDiffer,
                         "{id}'s {name} has a record {} that was \
                          truncated or differs from the appended one",
                         record.zxid
@@ -313,7 +313,7 @@ impl DiskOnlyRecovery {
             for record in &self.scratch {
                 check_log.require(ID, known(record), || {
                     diagnosis!(
-                        "record-never-appended",
+                        RecordNeverAppended,
                         "{id}'s {name} has a record {} that was never appended",
                         record.zxid
                     )
@@ -359,7 +359,7 @@ pub(super) fn at_crash_state(
         }
         Err(reason) => check_log.violate(ID, || {
             diagnosis!(
-                "recovery-failed",
+                RecoveryFailed,
                 "{id} could not restart if it lost power now: {reason}"
             )
             .about(id)
@@ -379,7 +379,7 @@ fn check_rebuilt_tree(
         let (recovered, last) = (offline.last_reconfiguration(), last.version());
         check_log.require(ID, recovered >= last, || {
             diagnosis!(
-                "stale-configuration",
+                StaleConfiguration,
                 "{id}'s snapshot and log specify the configuration {recovered}, but their \
                  history has {last}"
             )
@@ -399,7 +399,7 @@ fn check_rebuilt_tree(
         }
         Err(reason) => check_log.violate(ID, || {
             diagnosis!(
-                "tree-rebuild-failed",
+                TreeRebuildFailed,
                 "{id} could not rebuild its tree from its disk, which is undamaged: {reason}"
             )
             .about(id)
@@ -438,7 +438,7 @@ fn check_tail_after_crash(
     }
     check_log.require(ID, durable <= last && last <= issued, || {
         diagnosis!(
-            "tail-after-crash-out-of-range",
+            TailAfterCrashOutOfRange,
             "{} would restart with a history that ends with {last}; its log was durable up to \
              {durable} and written up to {issued}",
             server.id
@@ -467,7 +467,7 @@ fn check_oldest_snapshot(check_log: &mut CheckLog, server: &Server, files: &File
     let is_contiguous = log_start <= Zxid(oldest.0 + 1);
     check_log.require(ID, is_contiguous || server.may_misread(), || {
         diagnosis!(
-            "gap-after-oldest-snapshot",
+            GapAfterOldestSnapshot,
             "{} keeps a snapshot of {oldest}, but its log starts at {log_start}, so it cannot \
              recover if the newer snapshots are corrupt",
             server.id
@@ -485,7 +485,7 @@ fn check_no_snapshot_beyond_tail(check_log: &mut CheckLog, server: &Server) {
     check_log.require(ID, beyond.is_none() || server.may_misread(), || {
         let (_, zxid) = beyond.copied().unwrap_or_default();
         diagnosis!(
-            "snapshot-beyond-log",
+            SnapshotBeyondLog,
             "{} keeps a snapshot of {zxid} while its log ends with {}, so a restart would restore \
              truncated transactions",
             server.id,
@@ -508,7 +508,7 @@ pub(super) fn on_recovered(
     let tail = s.disk.history.tail();
     check_log.require(ID, last == tail || s.may_misread(), || {
         diagnosis!(
-            "recovered-wrong-tail",
+            RecoveredWrongTail,
             "{server} has recovered a history that ends with {last}; its log on disk ends with \
              {tail}"
         )
@@ -529,7 +529,7 @@ pub(super) fn on_truncated(
     let tail = s.disk.history.tail();
     check_log.require(ID, tail == to, || {
         diagnosis!(
-            "truncation-not-on-disk",
+            TruncationNotOnDisk,
             "{server} treats its log as truncated to {to}; its log on disk ends with {tail}"
         )
         .about(server)
@@ -551,7 +551,7 @@ pub(super) fn on_applied(
     let in_memory = s.snap_in_memory.is_some_and(|snap| zxid <= snap);
     check_log.require(ID, zxid <= tail || in_memory, || {
         diagnosis!(
-            "applied-before-durable",
+            AppliedBeforeDurable,
             "{server} applies {zxid}, but its log is durable only up to {tail}{}",
             match s.snap_in_memory {
                 Some(snap) => format!(", and the snapshot that it received ends at {snap}"),

@@ -71,7 +71,7 @@ pub(super) fn on_sent(
             check_log.require(ID, established && acknowledged, || {
                 let missing_ack = if established { "its" } else { "a quorum of" };
                 diagnosis!(
-                    "uptodate-before-ack",
+                    UptodateBeforeAck,
                     "{from} sends UPTODATE to {to} without {missing_ack} ACK(NEWLEADER)"
                 )
                 .about((from, to))
@@ -96,7 +96,7 @@ fn check_learner_info(
     let as_on_disk = disk.accepted == Some(accepted) && disk.is_initialized != blank;
     check_log.require(ID, as_on_disk || server.may_misread(), || {
         diagnosis!(
-            "learnerinfo-differs-from-disk",
+            LearnerinfoDiffersFromDisk,
             "{from} registers {} with acceptedEpoch {accepted}; on disk it is {}, and the disk is \
              {}marked as initialized",
             if blank {
@@ -122,7 +122,7 @@ fn check_leader_info(
     let accepted = ensemble.server(from).disk.accepted;
     check_log.require(ID, accepted == Some(epoch), || {
         diagnosis!(
-            "leaderinfo-before-epoch-durable",
+            LeaderinfoBeforeEpochDurable,
             "{from} sends LEADERINFO({epoch}) while its acceptedEpoch on disk is {}; it must be \
              {epoch}",
             format_epoch(accepted)
@@ -148,7 +148,7 @@ fn check_ack_epoch(
         offered.is_some() && disk.accepted == offered && !disk.is_writing_accepted_epoch();
     check_log.require(ID, promised, || {
         diagnosis!(
-            "ackepoch-before-epoch-durable",
+            AckepochBeforeEpochDurable,
             "{from} sends ACKEPOCH to {to}, which offered {}, while its acceptedEpoch on disk is \
              {}{}",
             format_epoch(offered),
@@ -174,7 +174,7 @@ fn check_ack_epoch(
     let tail = disk.history.durable_tail();
     check_log.require(ID, last == tail, || {
         diagnosis!(
-            "ackepoch-wrong-tail",
+            AckepochWrongTail,
             "{from} reports to {to} in ACKEPOCH that its log ends \
              with {last}; on disk it ends with {tail}"
         )
@@ -184,7 +184,7 @@ fn check_ack_epoch(
     });
     check_log.require(ID, current.is_none_or(|it| disk.allows_current(it)), || {
         diagnosis!(
-            "ackepoch-wrong-current-epoch",
+            AckepochWrongCurrentEpoch,
             "{from} reports to {to} in ACKEPOCH that its currentEpoch is {}; on disk it is {}",
             format_epoch(current),
             format_epoch(disk.current)
@@ -205,7 +205,7 @@ fn check_ack_new_leader(
     let disk = &ensemble.server(from).disk;
     check_log.require(ID, disk.current == Some(epoch), || {
         diagnosis!(
-            "newleader-acked-before-epoch-durable",
+            NewleaderAckedBeforeEpochDurable,
             "{from} acknowledges NEWLEADER({epoch}) while its currentEpoch on disk is {}; it must \
              be {epoch}",
             format_epoch(disk.current)
@@ -217,7 +217,7 @@ fn check_ack_new_leader(
     let tail = disk.history.durable_tail();
     check_log.require(ID, tail >= sync_point, || {
         diagnosis!(
-            "newleader-acked-before-history-durable",
+            NewleaderAckedBeforeHistoryDurable,
             "{from} acknowledges NEWLEADER({epoch}) with a log durable up to {tail}; {to} \
              synchronized it up to {sync_point}"
         )
@@ -236,13 +236,13 @@ fn check_ack(ensemble: &ObservedEnsemble, check_log: &mut CheckLog, from: Server
     let durable = tail == zxid || tail > zxid && is_stored();
     check_log.require(ID, durable || zxid == Zxid::ZERO, || match tail > zxid {
         true => diagnosis!(
-            "acked-not-in-log",
+            AckedNotInLog,
             "{from} acknowledges {zxid}, which is not in its log"
         )
         .about(from)
         .about_zxids([zxid]),
         false => diagnosis!(
-            "acked-before-durable",
+            AckedBeforeDurable,
             "{from} acknowledges {zxid} while its log is durable only up to {tail}"
         )
         .about(from)
@@ -279,7 +279,7 @@ fn check_commit(
             |s: &Server| known_txn.is_some_and(|f| ensemble.holds_durably(s, zxid, f.hash));
         let holders = ensemble.format_servers(is_holder);
         diagnosis!(
-            "commit-before-quorum-durable",
+            CommitBeforeQuorumDurable,
             "{from} notifies {to} that {zxid} is \
              committed; it is durable on {holders}, but a commit needs a quorum under an \
              established leader"
@@ -309,7 +309,7 @@ pub(super) fn on_current_epoch(
     let has_newleader = progress.new_leader.is_some() && progress.new_leader == epoch;
     check_log.require(ID, has_newleader && tail >= progress.sync_point, || {
         diagnosis!(
-            "current-epoch-before-history",
+            CurrentEpochBeforeHistory,
             "{server} writes currentEpoch {} before its history: {leader} has sent NEWLEADER({}), \
              the log is durable up to {tail}, and the synchronization point is {}",
             format_epoch(epoch),
@@ -335,7 +335,7 @@ pub(super) fn on_established(
     let tail = ensemble.server(leader).disk.history.durable_tail();
     check_log.require(ID, tail == end, || {
         diagnosis!(
-            "established-before-log-durable",
+            EstablishedBeforeLogDurable,
             "{leader} has established epoch {epoch} on \
              the history up to {end}; its log is durable up to {tail}"
         )
@@ -357,7 +357,7 @@ pub(super) fn on_established(
         ensemble.is_quorum_for(end, JointQuorum::WhileUncommitted, is_synced),
         || {
             diagnosis!(
-            "established-before-quorum-durable",
+            EstablishedBeforeQuorumDurable,
             "{leader} has established epoch {epoch} on the history up to {end}; history and epoch \
              are durable only on {}",
             ensemble.format_servers(is_synced)
@@ -377,7 +377,7 @@ pub(super) fn on_logged(
     let tail = ensemble.server(server).disk.history.durable_tail();
     check_log.require(ID, zxid <= tail, || {
         diagnosis!(
-            "logged-before-durable",
+            LoggedBeforeDurable,
             "{server} treats its log as durable up to {zxid}, but it is synced only up to {tail}"
         )
         .about(server)

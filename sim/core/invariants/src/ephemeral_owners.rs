@@ -72,7 +72,7 @@ impl EphemeralOwners {
                         let owner =
                             owner.map_or_else(|| "not ephemeral".to_owned(), |o| format!("{o}'s"));
                         diagnosis!(
-                            "deleted-foreign-ephemeral",
+                            DeletedForeignEphemeral,
                             "{zxid} closes session {session} and deletes {path}, which is {owner}"
                         )
                         .about((session, owner_id))
@@ -92,7 +92,7 @@ impl EphemeralOwners {
                 let left = self.sessions.remove(&session).unwrap_or_default();
                 check_log.require(ID, left.is_empty(), || {
                     diagnosis!(
-                        "ephemeral-left-behind",
+                        EphemeralLeftBehind,
                         "{zxid} closes session {session} but leaves its ephemeral nodes {}",
                         left.iter()
                             .map(ToString::to_string)
@@ -114,7 +114,7 @@ impl EphemeralOwners {
                 let nodes = self.sessions.get_mut(owner);
                 check_log.require(ID, nodes.is_some(), || {
                     diagnosis!(
-                        "ephemeral-without-session",
+                        EphemeralWithoutSession,
                         "{zxid} creates the ephemeral node {path} for session {owner}, which is \
                          not in the session table"
                     )

@@ -33,7 +33,7 @@ pub(super) fn on_written(
 ) {
     check_log.require(ID, now.is_some() && now >= before, || {
         diagnosis!(
-            "epoch-decreased",
+            EpochDecreased,
             "{server}'s {file} decreases from {} to {}",
             format_epoch(before),
             format_epoch(now)
@@ -58,7 +58,7 @@ pub(super) fn on_reload(
     let kept = disk.accepted >= before[0] && disk.current >= before[1];
     check_log.require(ID, kept, || {
         diagnosis!(
-            "epoch-lost-in-crash",
+            EpochLostInCrash,
             "{server} had acceptedEpoch {} and currentEpoch {} on disk; after a crash they are {} \
              and {}",
             format_epoch(before[0]),
@@ -76,7 +76,7 @@ pub(super) fn on_reload(
 fn check_accepted_not_below_current(check_log: &mut CheckLog, server: ServerId, disk: &Disk) {
     check_log.require(ID, disk.accepted >= disk.current, || {
         diagnosis!(
-            "accepted-below-current",
+            AcceptedBelowCurrent,
             "{server}'s acceptedEpoch {} is below its currentEpoch {}",
             format_epoch(disk.accepted),
             format_epoch(disk.current)
@@ -97,7 +97,7 @@ pub(super) fn on_append(
     let accepted = ensemble.server(server).disk.accepted;
     check_log.require(ID, accepted.is_some_and(|a| zxid.epoch() <= a), || {
         diagnosis!(
-            "logged-beyond-accepted-epoch",
+            LoggedBeyondAcceptedEpoch,
             "{server} logs {zxid} while its acceptedEpoch on disk is {}",
             format_epoch(accepted)
         )
@@ -118,7 +118,7 @@ pub(super) fn on_active_log(
     let current = ensemble.server(server).disk.current;
     check_log.require(ID, current.is_some_and(|c| tail.epoch() <= c), || {
         diagnosis!(
-            "log-beyond-current-epoch",
+            LogBeyondCurrentEpoch,
             "{server} is active with {tail} in its log and currentEpoch {} on disk",
             format_epoch(current)
         )

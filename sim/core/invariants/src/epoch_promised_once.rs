@@ -119,7 +119,7 @@ impl EpochPromisedOnce {
                 return Diagnosis::default();
             };
             diagnosis!(
-                "epoch-promised-twice",
+                EpochPromisedTwice,
                 "{from} promises epoch {epoch} to {to} and counts toward its quorum, but already \
                  promised epoch {} to {}",
                 before.epoch,

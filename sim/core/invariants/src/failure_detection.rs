@@ -43,7 +43,7 @@ pub(super) fn on_sample(
     };
     check_log.require(ID, has_contact, || {
         diagnosis!(
-            "silence-ignored",
+            SilenceIgnored,
             "{server} still serves, although its {silent} has been silent for more than {} ms; \
              syncLimit is {} ms",
             limit_us / 1_000,

@@ -38,7 +38,7 @@ pub(super) fn on_delivered(
     };
     check_log.require(ID, ordered, || {
         diagnosis!(
-            "delivered-before-earlier-epoch",
+            DeliveredBeforeEarlierEpoch,
             "{server} delivers {zxid} after {before}, but all transactions from before epoch {} \
              must be delivered first",
             zxid.epoch()

@@ -32,7 +32,7 @@ pub(super) fn on_append(
     let chained = follows(record.prev, tail) && record.zxid > tail;
     check_log.require(ID, chained, || {
         diagnosis!(
-            "appended-out-of-order",
+            AppendedOutOfOrder,
             "{server} appends {} after {tail}; its predecessor is {}",
             record.zxid,
             record.prev
@@ -98,7 +98,7 @@ fn check_in_leaders_log(
         ensemble.holds(history, zxid, hash) || broadcast(),
         || {
             diagnosis!(
-                "log-diverges-from-leader",
+                LogDivergesFromLeader,
                 "{learner} follows {} in epoch {} with {zxid} in its log, which is not in the \
              leader's log (last zxid {})",
                 leader.id,

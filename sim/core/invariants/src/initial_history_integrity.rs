@@ -47,7 +47,7 @@ impl InitialHistoryIntegrity {
         });
         check_log.require(ID, complete, || {
             diagnosis!(
-                "established-without-committed",
+                EstablishedWithoutCommitted,
                 "{leader} has established epoch {epoch} on a history that ends with {end} and \
                  lacks {committed}, which is committed"
             )
@@ -70,7 +70,7 @@ impl InitialHistoryIntegrity {
         {
             check_log.violate(ID, || {
                 diagnosis!(
-                    "committed-beyond-established",
+                    CommittedBeyondEstablished,
                     "{by} commits {zxid} though {leader} has established epoch {epoch} on a \
                      history that ends with {end}"
                 )

@@ -31,7 +31,7 @@ pub(super) fn on_delivered(
     check_log.require(ID, broadcast && zxid > before, || {
         if broadcast {
             diagnosis!(
-                "delivered-twice",
+                DeliveredTwice,
                 "{server} delivers {zxid} although its tree is already \
                  at {before}; each transaction is delivered once"
             )
@@ -39,7 +39,7 @@ pub(super) fn on_delivered(
             .about_zxids([zxid, before])
         } else {
             diagnosis!(
-                "delivered-without-broadcast",
+                DeliveredWithoutBroadcast,
                 "{server} delivers {zxid}, which no leader ever broadcast"
             )
             .about(server)
@@ -57,7 +57,7 @@ pub(super) fn on_uncommitted(
 ) {
     check_log.violate(ID, || {
         diagnosis!(
-            "delivered-before-commit",
+            DeliveredBeforeCommit,
             "{server} delivers {zxid} as committed, but its commit point is {}",
             ensemble.server(server).committed
         )

@@ -97,7 +97,7 @@ impl Leadership {
                 let promised = self.acks(ensemble, from, *epoch).promised;
                 check_quorum(ensemble, check_log, from, promised, || {
                     diagnosis!(
-                        "newleader-without-quorum",
+                        NewleaderWithoutQuorum,
                         "{from} sends NEWLEADER({epoch}) to {to} with ACKEPOCH from"
                     )
                     .about((from, to))
@@ -119,14 +119,14 @@ impl Leadership {
         let acknowledged = self.acks(ensemble, leader, epoch).acknowledged;
         check_quorum(ensemble, check_log, leader, acknowledged, || {
             diagnosis!(
-                "established-without-quorum",
+                EstablishedWithoutQuorum,
                 "{leader} has established epoch {epoch} with ACK(NEWLEADER) from"
             )
             .about(leader)
         });
         check_log.require(ID, ensemble.has_voting_weight(leader), || {
             diagnosis!(
-                "leader-without-weight",
+                LeaderWithoutWeight,
                 "{leader} has established epoch {epoch}, but has \
                  no voting weight in any configuration"
             )
@@ -177,13 +177,13 @@ impl Leadership {
         check_log.require(ID, first == claim, || {
             if first.0 == leader {
                 diagnosis!(
-                    "epoch-reused",
+                    EpochReused,
                     "{leader} leads epoch {epoch} for a second term; a new term needs a new epoch"
                 )
                 .about(leader)
             } else {
                 diagnosis!(
-                    "two-leaders-in-epoch",
+                    TwoLeadersInEpoch,
                     "{leader} leads epoch {epoch}, which {} has led before; an epoch has one leader",
                     first.0
                 ).about((leader, first.0))
@@ -208,7 +208,7 @@ pub(super) fn on_proposed(
     let votes = config.quorum().is_voter(PeerId(leader.0));
     check_log.require(ID, votes || !in_force, || {
         diagnosis!(
-            "proposal-by-non-voter",
+            ProposalByNonVoter,
             "{leader} proposes {}, but is not a voter in the active configuration {config}",
             record.zxid
         )

@@ -94,7 +94,7 @@ impl Listings {
             check_log.require(ID, connections.get(*conn).is_some(), || {
                 let path = paths.first().map_or("", |path| path);
                 diagnosis!(
-                    "watch-of-closed-connection",
+                    WatchOfClosedConnection,
                     "{server} keeps a watch on {path} for a closed connection"
                 )
                 .about((server, paths.first()))
@@ -117,14 +117,14 @@ fn check_listing<T: Ord + Subject>(
     if let Some(mismatch) = listed.symmetric_difference(committed).next() {
         check_log.violate(ID, || match listed.contains(mismatch) {
             true => diagnosis!(
-                "extra-entry",
+                ExtraEntry,
                 "{server} lists {}, which does not exist according to the committed log",
                 name(mismatch)
             )
             .about((server, mismatch))
             .with("listing", listing),
             false => diagnosis!(
-                "missing-entry",
+                MissingEntry,
                 "{server} does not list {}, which is committed",
                 name(mismatch)
             )

@@ -51,7 +51,7 @@ impl LocalPrimaryOrder {
         check_log.require(ID, is_established_epoch && zxid.0 == last.0 + 1, || {
             if is_established_epoch {
                 diagnosis!(
-                    "broadcast-out-of-order",
+                    BroadcastOutOfOrder,
                     "{leader} broadcasts {zxid} after {last}; expected ⟨{},{}⟩",
                     epoch,
                     last.counter() as u64 + 1
@@ -64,7 +64,7 @@ impl LocalPrimaryOrder {
                 ])
             } else {
                 diagnosis!(
-                    "broadcast-in-foreign-epoch",
+                    BroadcastInForeignEpoch,
                     "{leader} broadcasts {zxid} but has established {}",
                     match established {
                         Some(e) => format!("epoch {e}"),
@@ -95,7 +95,7 @@ pub(super) fn on_delivered(check_log: &mut CheckLog, server: ServerId, before: Z
     };
     check_log.require(ID, in_order, || {
         diagnosis!(
-            "delivered-out-of-order",
+            DeliveredOutOfOrder,
             "{server} delivers {zxid} after {before}, but the leader of epoch {} broadcast {} \
              before it",
             zxid.epoch(),

@@ -39,7 +39,7 @@ pub(super) fn on_illegal(
 ) {
     check_log.violate(ID, || {
         diagnosis!(
-            "illegal-message",
+            IllegalMessage,
             "{server} received {message} in phase {phase:?}: {reason}"
         )
         .about(server)
@@ -81,7 +81,7 @@ pub(super) fn on_link(
         check_log.violate(ID, || {
             let name = message.name();
             diagnosis!(
-                "sent-on-replaced-link",
+                SentOnReplacedLink,
                 "{from} sends {name} to {to} on a link that has been replaced"
             )
             .about((from, to))
@@ -107,7 +107,7 @@ pub(super) fn on_sent(
             "while it is down"
         };
         diagnosis!(
-            "sent-while-stopped",
+            SentWhileStopped,
             "{from} sends {} to {to} {reason}",
             message.name()
         )
@@ -119,7 +119,7 @@ pub(super) fn on_sent(
     if !is_allowed {
         check_log.violate(ID, || {
             diagnosis!(
-                "sent-in-wrong-role",
+                SentInWrongRole,
                 "{from} sends {} to {to}, which its role does not allow: {}",
                 message.name(),
                 describe_role(server)
@@ -147,7 +147,7 @@ pub(super) fn on_sent(
         // An ACK that overtakes ACK(NEWLEADER) makes the leader drop the learner repeatedly.
         Message::Ack { .. } if server.acked_epoch.is_none() => check_log.violate(ID, || {
             diagnosis!(
-                "ack-before-newleader-ack",
+                AckBeforeNewleaderAck,
                 "{from} sends ACK to {to} before it has acknowledged NEWLEADER"
             )
             .about((from, to))
@@ -157,7 +157,7 @@ pub(super) fn on_sent(
             if sent != Some(*epoch) {
                 check_log.violate(ID, || {
                     diagnosis!(
-                        "ack-of-unsent-newleader",
+                        AckOfUnsentNewleader,
                         "{from} acknowledges NEWLEADER({epoch}), which {to} has not sent"
                     )
                     .about((from, to))
@@ -249,7 +249,7 @@ pub(super) fn on_disk(
         check_log.violate(ID, || {
             let operation = format!("{op:.60?}");
             diagnosis!(
-                "disk-used-after-failure",
+                DiskUsedAfterFailure,
                 "{server} issues {operation} after a disk operation has failed; it must stop"
             )
             .about((server, Untyped(&operation)))
@@ -268,7 +268,7 @@ pub(super) fn on_fatal(
     let s = ensemble.server(server);
     check_log.require(ID, s.disk_failed || s.may_misread(), || {
         diagnosis!(
-            "stopped-without-fault",
+            StoppedWithoutFault,
             "{server} stops without a disk fault: {reason}"
         )
         .about(server)

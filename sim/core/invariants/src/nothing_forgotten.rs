@@ -47,7 +47,7 @@ pub(super) fn on_idle(
     check_log.require(ID, unanswered.is_none(), || {
         let (request, unanswered) = unanswered.unwrap_or_default();
         diagnosis!(
-            "request-unanswered",
+            RequestUnanswered,
             "{server} has not replied to {unanswered}, and its quorum has no work in flight"
         )
         .about(server)

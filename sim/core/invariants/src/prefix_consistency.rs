@@ -30,7 +30,7 @@ pub(super) fn on_committed_entry(
     check_log.require(ID, follows(expected, before), || {
         if index == ensemble.transactions.committed().len() {
             diagnosis!(
-                "commit-out-of-sequence",
+                CommitOutOfSequence,
                 "{server} commits {zxid}, which follows {before} in its log; the committed \
                  sequence ends with {expected}"
             )
@@ -38,7 +38,7 @@ pub(super) fn on_committed_entry(
             .about_zxids([zxid, before, expected])
         } else {
             diagnosis!(
-                "commit-out-of-sequence",
+                CommitOutOfSequence,
                 "{server} commits {zxid}, which follows {before} \
                  in its log; everywhere else it follows {expected}"
             )

@@ -50,7 +50,7 @@ impl PrimaryIntegrity {
         let committed = ensemble.transactions.committed_before(earlier);
         check_log.require(ID, applied >= committed, || {
             diagnosis!(
-                "broadcast-before-apply",
+                BroadcastBeforeApply,
                 "{leader} broadcasts {zxid} while its tree is at \
                  {applied}, although {committed} is committed"
             )
@@ -72,7 +72,7 @@ impl PrimaryIntegrity {
         };
         check_log.require(ID, zxid <= *applied, || {
             diagnosis!(
-                "commit-after-broadcast-began",
+                CommitAfterBroadcastBegan,
                 "{zxid} is committed after {leader} has begun to broadcast in epoch {epoch} on a \
                  tree that ended with {applied}"
             )

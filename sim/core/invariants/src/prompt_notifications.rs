@@ -27,7 +27,7 @@ pub(super) fn on_event(
     let is_new = zxid.0 > ensemble.server(server).applied_before_step.0;
     check_log.require(ID, is_new, || {
         diagnosis!(
-            "notification-delayed",
+            NotificationDelayed,
             "{server} applied {zxid} without notifying a watcher, and sends the event only now"
         )
         .about((server, zxid))

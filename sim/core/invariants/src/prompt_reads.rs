@@ -39,7 +39,7 @@ pub(super) fn on_timer(
         check_log.require(ID, unanswered.is_none(), || {
             let xid = unanswered.map_or(0, |xid| xid.0);
             diagnosis!(
-                "read-unanswered",
+                ReadUnanswered,
                 "{server} has not replied to request {xid}, a read that \
                  is not blocked, and has no work in flight"
             )
@@ -65,7 +65,7 @@ pub(super) fn on_reading_stopped(
     );
     check_log.require(ID, waiting > limit, || {
         diagnosis!(
-            "throttled-below-limit",
+            ThrottledBelowLimit,
             "{server} stops reading from a client while {waiting} \
              requests are pending; it must accept one more than its limit of {limit}"
         )

@@ -76,7 +76,7 @@ impl ReadersServed {
                 *exempt_step == Some(ensemble.server(server).steps),
                 || {
                     diagnosis!(
-                        "reader-refused",
+                        ReaderRefused,
                         "{server} rejects a client before the handshake, \
                      although it has had no leader for long enough to enter read-only mode"
                     )

@@ -28,7 +28,7 @@ pub(super) fn on_record(
     let same = known_txn.is_some_and(|f| f.hash == record.hash && f.prev == record.prev);
     check_log.require(ID, same, || match known_txn {
         Some(known_txn) => diagnosis!(
-            "record-differs",
+            RecordDiffers,
             "{server} holds {} after {} with record hash {:016x}; {} had it first, after {} with \
              hash {:016x}",
             record.zxid,
@@ -41,7 +41,7 @@ pub(super) fn on_record(
         .about((server, known_txn.seen_at))
         .about_zxids([record.zxid, record.prev, known_txn.prev]),
         None => diagnosis!(
-            "zxid-out-of-range",
+            ZxidOutOfRange,
             "{server} holds {}, which is far beyond all other zxids of its epoch",
             record.zxid
         )

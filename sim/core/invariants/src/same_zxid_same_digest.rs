@@ -30,7 +30,7 @@ pub(super) fn on_applied(
     let (first, by) = *known_txn.digest.get_or_insert((digest, server));
     check_log.require(ID, first == digest, || {
         diagnosis!(
-            "digest-differs",
+            DigestDiffers,
             "{server}'s tree at {zxid} has the digest {digest:016x}, but {by}'s had {first:016x}"
         )
         .about((server, by))

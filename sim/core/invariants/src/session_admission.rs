@@ -85,7 +85,7 @@ impl SessionAdmission {
                     self.lifetimes.contains_key(&session) && !self.closing.contains(&session);
                 check_log.require(ID, !is_alive, || {
                     diagnosis!(
-                        "live-session-refused",
+                        LiveSessionRefused,
                         "{zxid} rejects a request of session {session} with SessionExpired, \
                          although no leader has begun to close that session"
                     )
@@ -117,7 +117,7 @@ impl SessionAdmission {
         let has_password = password.map(|password| *password == connection.password);
         check_log.require(ID, !is_accepted || has_password != Some(false), || {
             diagnosis!(
-                "wrong-password-accepted",
+                WrongPasswordAccepted,
                 "{server} lets a client resume session {session} with a wrong password"
             )
             .about((server, session))
@@ -134,7 +134,7 @@ impl SessionAdmission {
             let closed = lifetime.closed.filter(|closed| is_known(*closed));
             check_log.require(ID, reply.read_only || closed.is_none(), || {
                 diagnosis!(
-                    "closed-session-resumed",
+                    ClosedSessionResumed,
                     "{server} lets a client resume session {session}, which {} closed",
                     closed.unwrap_or(Zxid::ZERO)
                 )
@@ -146,7 +146,7 @@ impl SessionAdmission {
                 self.closing.contains(&session) || self.close_requested.contains(&session);
             check_log.require(ID, is_closing, || {
                 diagnosis!(
-                    "live-session-refused",
+                    LiveSessionRefused,
                     "{server} reports session {session} as expired, although no leader has begun \
                      to close it"
                 )

@@ -144,7 +144,7 @@ impl SessionExpiry {
         let is_open = self.sessions.contains_key(&session);
         check_log.require(ID, frame.is_some() || !is_open, || {
             diagnosis!(
-                "contact-invented",
+                ContactInvented,
                 "{learner} reports session {session} as active, although it has received nothing \
                  from the session's client since its last report"
             )
@@ -171,7 +171,7 @@ impl SessionExpiry {
             let limit_us = u64::from(timeout_ms) * 1_000 + self.tick_us;
             check_log.require(ID, silent_us < limit_us, || {
                 diagnosis!(
-                    "never-expired",
+                    NeverExpired,
                     "{} keeps session {session} open after {} ms of silence; its timeout is \
                      {timeout_ms} ms",
                     tick.leader,

@@ -328,7 +328,7 @@ impl SessionTimeout {
                 check_log.require(ID, silent_us <= limit_us || self.is_exempt(session), || {
                     let (silent_ms, timeout_ms) = (silent_us / 1_000, timeouts.longest_ms);
                     diagnosis!(
-                        "local-session-outlived-timeout",
+                        LocalSessionOutlivedTimeout,
                         "{server} keeps the connection of its local session {session} after \
                          {silent_ms} ms of silence; its timeout is {timeout_ms} ms"
                     )
@@ -430,7 +430,7 @@ impl SessionTimeout {
             };
             let passed_ms = passed_us / 1_000;
             diagnosis!(
-                "expired-early",
+                ExpiredEarly,
                 "{server} expires session {session} {passed_ms} ms after \
                  {since}; its timeout is {timeout_ms} ms"
             )
@@ -460,7 +460,7 @@ impl SessionTimeout {
                 check_log.violate(ID, || {
                     let withheld_ms = withheld_us / 1_000;
                     diagnosis!(
-                        "expired-with-unreported-contact",
+                        ExpiredWithUnreportedContact,
                         "{server} expires session {session}, although {learner} had contact with \
                          its client and did not report it for {withheld_ms} ms"
                     )

@@ -54,7 +54,7 @@ impl SessionUpgrades {
                     false => ("disabled", "upgrades are disabled"),
                 };
                 diagnosis!(
-                    "needless-upgrade",
+                    NeedlessUpgrade,
                     "{zxid} makes the local session {session} global, although {reason}"
                 )
                 .about(session)
@@ -64,7 +64,7 @@ impl SessionUpgrades {
         } else if is_refused_as_local(&txn.body) {
             check_log.require(ID, !facts.upgrade_local_sessions, || {
                 diagnosis!(
-                    "upgrade-missing",
+                    UpgradeMissing,
                     "{zxid} rejects an ephemeral node of the local session {session}, although \
                      upgrades are enabled"
                 )

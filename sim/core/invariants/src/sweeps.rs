@@ -161,7 +161,7 @@ impl Sweeps {
                 };
                 check_log.violate(ID, || {
                     diagnosis!(
-                        "never-removed",
+                        NeverRemoved,
                         "{} has not removed the {name} {path} after {waited_ms} ms; its sweep \
                          interval is {} ms",
                         tick.leader,
@@ -188,7 +188,7 @@ impl Sweeps {
         let idle_ms = now_ms.saturating_sub(node.mtime_ms);
         check_log.require(ID, node.ttl_ms.is_none_or(|ttl| idle_ms > ttl), || {
             diagnosis!(
-                "removed-early",
+                RemovedEarly,
                 "the leader removes {path} {idle_ms} ms after its last change; its TTL is {} ms",
                 node.ttl_ms.unwrap_or_default()
             )

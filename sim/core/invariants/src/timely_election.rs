@@ -46,7 +46,7 @@ pub(super) fn on_sample(sample: &Sample<'_>, check_log: &mut CheckLog, server: S
         let limit_us = backoff_us(since) + vote_us;
         check_log.require(ID, !sample.is_overdue(since, limit_us), || {
             diagnosis!(
-                "election-undecided",
+                ElectionUndecided,
                 "a healthy, connected quorum ({}) has been voting since {since}, but an election \
                  takes at most {} ms",
                 names(),
@@ -60,7 +60,7 @@ pub(super) fn on_sample(sample: &Sample<'_>, check_log: &mut CheckLog, server: S
     let limit_us = backoff_us(since) + failures_us + vote_us + timing.attempt_us();
     check_log.require(ID, !sample.is_overdue(since, limit_us), || {
         diagnosis!(
-            "leader-overdue",
+            LeaderOverdue,
             "a healthy, connected quorum ({}) has had no leader since {since}, but establishing \
              one takes at most {} ms",
             names(),

@@ -42,7 +42,7 @@ pub(super) fn on_sample(
     };
     check_log.require(ID, !sample.is_overdue(since, limit_us), || {
         diagnosis!(
-            "join-overdue",
+            JoinOverdue,
             "{server} does not serve, although it has been able to reach the leader {leader} and \
              its quorum since {since}; joining takes at most {} ms",
             limit_us / 1_000

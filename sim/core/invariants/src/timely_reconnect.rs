@@ -66,7 +66,7 @@ impl TimelyReconnect {
                 searching.due = searching.due.plus(attempt_us);
                 check_log.require(ID, searching.tried.insert(PeerId(server.0)), || {
                     diagnosis!(
-                        "server-skipped",
+                        ServerSkipped,
                         "client {} tries {server} again before it has tried every other server",
                         client.0
                     )
@@ -91,7 +91,7 @@ impl Searching {
     fn check_due(&self, check_log: &mut CheckLog, client: ProcessId, now: Time) {
         check_log.require(ID, now <= self.due, || {
             diagnosis!(
-                "attempt-overdue",
+                AttemptOverdue,
                 "client {} has no connection, and should have tried the next server at {}",
                 client.0,
                 self.due

@@ -30,7 +30,7 @@ pub(super) fn on_delivered(
     };
     check_log.require(ID, follows(known_txn.prev, before), || {
         diagnosis!(
-            "wrong-predecessor",
+            WrongPredecessor,
             "{server} delivers {zxid} after {before}, but its predecessor is {}",
             known_txn.prev
         )

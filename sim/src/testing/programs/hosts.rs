@@ -194,6 +194,7 @@ impl Programs {
             action,
             generated: false,
             lasts_us: lasts.map(Time::micros),
+            aim: None,
         });
         self
     }

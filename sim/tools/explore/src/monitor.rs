@@ -121,7 +121,7 @@ impl Monitor {
             if let Some(violation) = checks.violation() {
                 return Err(Violation {
                     check: violation.check.into(),
-                    code: checks.cause().unwrap_or_default().code,
+                    code: checks.cause().unwrap_or_default().code.to_string(),
                     message: violation.message,
                 });
             }

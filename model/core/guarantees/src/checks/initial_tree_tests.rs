@@ -46,7 +46,7 @@ fn violation(
     let found = all.into_iter().find(|one| one.report.name == check);
     let found = found.expect("the check exists");
     assert!(found.report.examined > 0, "{}", found.report.detail);
-    found.cause.map(|cause| cause.code)
+    found.cause.map(|cause| cause.code.to_string())
 }
 
 #[test]

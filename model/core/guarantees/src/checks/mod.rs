@@ -390,7 +390,7 @@ impl<'a> Evidence<'a> {
             finding.examined = 1;
             finding.fail(Time::ZERO, || {
                 diagnosis!(
-                    "log-out-of-order",
+                    LogOutOfOrder,
                     "the committed log is not in order: {} before {}",
                     pair.0,
                     pair.1

@@ -153,7 +153,7 @@ mod tests {
         run.options.quiet_end = true;
         let (all, _) = pieces.diagnose(&run.history, &run.witness, &run.options, Time::ZERO, true);
         let causes = all.into_iter().filter_map(|one| one.cause);
-        let codes: Vec<String> = causes.map(|cause| cause.code).collect();
+        let codes: Vec<String> = causes.map(|cause| cause.code.to_string()).collect();
         assert_eq!(codes, ["first-waiter-not-woken"]);
         assert!(!ended, "both sessions were open");
     }

@@ -139,7 +139,7 @@ impl Model {
     }
 
     /// Rolls back all transactions after `mark`. Panics unless `keep_journal` was called.
-    pub(crate) fn roll_back_to(&mut self, mark: Mark) {
+    pub fn roll_back_to(&mut self, mark: Mark) {
         let journal = self.journal.as_mut().expect("the journal is enabled");
         self.undo = journal.split_off(mark.length);
         self.roll_back();

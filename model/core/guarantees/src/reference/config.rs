@@ -87,7 +87,7 @@ impl Configuration {
     }
 
     /// The zxid of the reconfig that produced this configuration.
-    pub(super) fn version(&self) -> i64 {
+    pub fn version(&self) -> i64 {
         self.version
     }
 

@@ -2,15 +2,15 @@
 //! reached by another path.
 
 use super::model::Model;
-use super::tree::{Fnv, Node};
+use super::tree::{Node, WordHasher};
 use std::hash::{Hash, Hasher};
 use zabsim_types::ZPath;
 
 impl Model {
     /// An order-independent hash of the nodes and sessions. It excludes the last zxid.
-    pub(crate) fn digest(&self) -> u64 {
+    pub fn digest(&self) -> u64 {
         let one = |(path, node): (&ZPath, &Node)| {
-            let mut hasher = Fnv::default();
+            let mut hasher = WordHasher::default();
             path.hash(&mut hasher);
             node.hash(&mut hasher);
             hasher.finish()

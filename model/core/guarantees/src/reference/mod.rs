@@ -8,7 +8,6 @@
 //! watches, quotas), the authentication providers, and recordings of a real server (`conformance`).
 
 pub(crate) mod acl;
-pub(crate) mod backtracking;
 mod change;
 mod config;
 mod digest;

@@ -218,12 +218,12 @@ impl Model {
     }
 
     /// Starts journaling, so that transactions can be rolled back.
-    pub(crate) fn keep_journal(&mut self) {
+    pub fn keep_journal(&mut self) {
         self.journal.get_or_insert_default();
     }
 
     /// Stops journaling.
-    pub(crate) fn stop_journal(&mut self) {
+    pub fn stop_journal(&mut self) {
         self.journal = None;
     }
 
@@ -235,7 +235,7 @@ impl Model {
     }
 
     /// The current journal position, for `roll_back_to`.
-    pub(crate) fn mark(&self) -> Mark {
+    pub fn mark(&self) -> Mark {
         Mark {
             length: self.journal.as_ref().map_or(0, Vec::len),
             last_zxid: self.last_zxid,
@@ -280,12 +280,12 @@ impl Model {
 
     /// The node's creation zxid and number of children ever created, or `None` if it does not
     /// exist.
-    pub(crate) fn creates(&self, path: &str) -> Option<(Zxid, i32)> {
+    pub fn creates(&self, path: &str) -> Option<(Zxid, i32)> {
         self.node(path).ok().map(|node| (node.czxid, node.creates))
     }
 
     /// The node's creation zxid and data version, or `None` if it does not exist.
-    pub(crate) fn version(&self, path: &str) -> Option<(Zxid, i32)> {
+    pub fn version(&self, path: &str) -> Option<(Zxid, i32)> {
         self.node(path).ok().map(|node| (node.czxid, node.version))
     }
 
@@ -346,7 +346,7 @@ impl Model {
     }
 
     /// Whether a future sweep could remove a node if the tree does not change.
-    pub(crate) fn has_sweepable(&self) -> bool {
+    pub fn has_sweepable(&self) -> bool {
         !self.sweep_candidates.is_empty() && !self.swept_at(i64::MAX).is_empty()
     }
 

@@ -94,26 +94,26 @@ impl Node {
 /// The nodes by path.
 pub(crate) type Nodes = Lookup<ZPath, Node>;
 
-/// A deterministic, nonlinear hash for state digests, based on FNV-1a over 8-byte words. A digest
+/// A deterministic, nonlinear hash for state digests, which reads 8-byte words. A digest
 /// is the sum of all node hashes. With a linear hash, that sum would not change if two nodes
 /// swapped a field.
 #[derive(Clone)]
-pub struct Fnv(u64);
+pub struct WordHasher(u64);
 
-impl Default for Fnv {
-    fn default() -> Fnv {
-        Fnv(0xcbf2_9ce4_8422_2325)
+impl Default for WordHasher {
+    fn default() -> WordHasher {
+        WordHasher(0xcbf2_9ce4_8422_2325)
     }
 }
 
-impl Fnv {
+impl WordHasher {
     fn mix(&mut self, word: u64) {
         self.0 = (self.0 ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         self.0 ^= self.0 >> 29;
     }
 }
 
-impl Hasher for Fnv {
+impl Hasher for WordHasher {
     fn write(&mut self, bytes: &[u8]) {
         let (words, rest) = bytes.as_chunks::<8>();
         for word in words {

@@ -14,11 +14,9 @@ use super::check_id::{CheckId, CheckKind};
 use super::timeline::TimelineEvent;
 use super::{RunReport, TimelineEntry, Topic, Verdict, Violation};
 use crate::Time;
+use crate::cause::Code;
 use crate::cause::{Cause, Diagnosis};
 use std::collections::BTreeSet;
-
-/// The code of the cause of a run that a problem of the real machine left undecided.
-pub const MACHINE_PROBLEM: &str = "machine-problem";
 
 /// The detail of a check whose violations were all accepted.
 pub const ONLY_ACCEPTED: &str = "only accepted violations";
@@ -212,7 +210,7 @@ impl RunReport {
     /// Returns the problem of the real machine that left the run undecided, if any.
     pub fn machine_problem(&self) -> Option<&str> {
         let violation = self.violation.as_ref()?;
-        (self.verdict == Verdict::Undecided && self.cause()?.code == MACHINE_PROBLEM)
+        (self.verdict == Verdict::Undecided && self.cause()?.code == Code::MachineProblem)
             .then_some(&violation.message)
     }
 
@@ -314,10 +312,10 @@ mod tests {
 
     fn found(check: &str, class: Class, at_ms: u64) -> Finding {
         let code = match class {
-            Machine => MACHINE_PROBLEM.into(),
+            Machine => "machine-problem".into(),
             _ => format!("at-{at_ms}"),
         };
-        let diagnosis = Diagnosis::new(&code, check.into());
+        let diagnosis = Diagnosis::new((*code).into(), check.into());
         Finding::new(check, class, Time::from_ms(at_ms), diagnosis)
     }
 

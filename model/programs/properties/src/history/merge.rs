@@ -16,6 +16,7 @@ use zabsim_model::intake::entries::Whole;
 use zabsim_model::intake::verdict::Counterexample;
 use zabsim_model::intake::{InputError, Pairs, part_keys};
 use zabsim_types::Time;
+use zabsim_types::cause::Code;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::presentation::ShownOperation;
 
@@ -198,7 +199,7 @@ impl Merged {
         if is_buffered && self.single_entry_times.is_empty() {
             message += "; an operation took no time, so check that the client flushes each line";
         }
-        let found = Diagnosis::new("not-linearizable", message);
+        let found = Diagnosis::new(Code::NotLinearizable, message);
         (
             at,
             found.with_presentation(|shown| shown.operations = operations),

@@ -40,7 +40,7 @@ impl Unreadable<'_> {
             format!(" where {who} wrote {text}")
         });
         let reason = short(self.reason.replace('\n', "; "), 500);
-        let found = diagnosis!("unreadable", "the history is invalid{place}: {reason}");
+        let found = diagnosis!(Unreadable, "the history is invalid{place}: {reason}");
         match self.write {
             Some(write) => (write.at, found.about_host(&run.author(write).name)),
             None => (run.end, found),

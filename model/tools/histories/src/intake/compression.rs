@@ -53,21 +53,29 @@ fn check(start: &[u8]) -> io::Result<()> {
         None if start.get(TAR_MAGIC_RANGE) == Some(b"ustar") => {
             "a tar archive\nhint: extract it with `tar -xf FILE`"
         }
+        None if matches!(start, [b'\t'..=b'~', 0, ..] | [0, b'\t'..=b'~', ..]) => {
+            "UTF-16 without a byte order mark\nhint: save the file as UTF-8"
+        }
+        None if start.trim_ascii().contains(&b'\r') && !start.contains(&b'\n') => {
+            "text in which only a carriage return ends each line\nhint: save it with LF line endings"
+        }
         None => return Ok(()),
     };
     Err(io::Error::new(io::ErrorKind::Unsupported, what))
 }
 
 /// A reader that decompresses its input if that is gzip.
-pub(super) enum Decompressed<R: Read> {
+pub enum Decompressed<R: Read> {
+    /// The input was not compressed.
     Plain(BufReader<R>),
+    /// The input starts as gzip does.
     Gzip(Box<BufReader<MultiGzDecoder<BufReader<R>>>>),
 }
 
 const BUFFER_BYTES: usize = 1 << 16;
 
 impl<R: Read> Decompressed<R> {
-    pub fn new(input: R) -> Decompressed<R> {
+    pub(super) fn new(input: R) -> Decompressed<R> {
         let mut input = BufReader::with_capacity(BUFFER_BYTES, input);
         // A read error recurs on the next read and is reported there.
         match input.fill_buf().is_ok_and(|start| start.starts_with(&GZIP)) {

@@ -2,7 +2,7 @@
 
 use super::error::InputError;
 use super::json_lines::JsonLines;
-use super::text::{NO_TEXT, Utf8};
+use super::text::{NO_TEXT, utf8};
 use super::typography::{CharAligned, is_quote};
 use std::io::{BufRead, Read};
 
@@ -32,16 +32,16 @@ impl<'a> Source<'a> {
     /// Creates the source. This function is not generic, so that decompression and decoding are
     /// compiled only once.
     fn of(input: Box<dyn Read + 'a>, is_json_lines: bool) -> Result<Source<'a>, InputError> {
-        let mut input: Box<dyn BufRead + 'a> = match is_json_lines {
-            true => Box::new(JsonLines::new(Utf8::new(input))),
-            false => Box::new(Utf8::new(input)),
+        let refused = |error: std::io::Error| match error.kind() {
+            std::io::ErrorKind::Unsupported => InputError::new(0, format!("this is {error}")),
+            _ => read_error(1, &error),
         };
-        if let Err(error) = input.fill_buf() {
-            return Err(match error.kind() {
-                std::io::ErrorKind::Unsupported => InputError::new(0, format!("this is {error}")),
-                _ => read_error(1, &error),
-            });
-        }
+        let text = utf8(input).map_err(refused)?;
+        let mut input: Box<dyn BufRead + 'a> = match is_json_lines {
+            true => Box::new(JsonLines::new(text)),
+            false => Box::new(text),
+        };
+        input.fill_buf().map_err(refused)?;
         Ok(Source {
             input: CharAligned::new(input),
             line: 1,

@@ -9,14 +9,14 @@
 //! A call's `call` and `ret` fields are the history positions of its invocation and completion. Its
 //! `f` field is the operation's name, as in Jepsen, and `fate` is its outcome.
 
-use serde_json::Value;
-use zabsim_collections::{CompactSort, LookupSet};
 use crate::intake::bind::Object;
 use crate::intake::calls::{CallOutcome, Calls, RawCall};
 use crate::intake::json::integer;
 use crate::intake::locks::CountingLock;
 use crate::intake::{CallInput, Group, by_key};
 use crate::linear::Position;
+use serde_json::Value;
+use zabsim_collections::{CompactSort, LookupSet};
 
 mod alternatives;
 mod atomicity;

@@ -6,8 +6,6 @@
 
 mod explain;
 
-use explain::Explanation;
-use zabsim_collections::{CompactSort, LookupSet};
 use crate::intake::CallInput;
 use crate::intake::bind::Bound;
 use crate::intake::calls::Calls;
@@ -15,6 +13,8 @@ use crate::intake::decision::{self, Contradiction, Decision, Refuted};
 use crate::intake::locks::{BoundLock, CountingLock};
 use crate::linear::refute::Certificate;
 use crate::linear::{Core, Effort, Limit, Others, Position, Prefix};
+use explain::Explanation;
+use zabsim_collections::{CompactSort, LookupSet};
 
 /// Whether a history is linearizable.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -9,6 +9,7 @@ use std::rc::Rc;
 use zabsim_engine::directed::extension::{check_at_end, current_process_name};
 use zabsim_engine::record::test_record::TestCheck;
 use zabsim_linearizability::{Core, Position, Prefix};
+use zabsim_types::cause::Code;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::presentation::ShownOperation;
 use zabsim_types::run::{CheckReport, Class, Finding};
@@ -131,7 +132,7 @@ impl<M: Model> Log<M> {
             Decision::Illegal(core) => Some(self.describe(&name, &core)),
             Decision::Unknown => {
                 let found = diagnosis!(
-                    "history-undecided",
+                    HistoryUndecided,
                     "the search for a valid order gave up on {} calls, of which {} are open\n\
                      hint: use one history for each independent part, or make fewer calls",
                     self.calls.len(),
@@ -212,7 +213,7 @@ fn diagnose(
         format!("{} calls {} ({times})", shown.client, shown.text)
     });
     let lines = Vec::from_iter([reason].into_iter().chain(lines).chain(expected));
-    let mut found = Diagnosis::new("not-linearizable", lines.join("; "));
+    let mut found = Diagnosis::new(Code::NotLinearizable, lines.join("; "));
     for shown in &operations {
         if !found.cause.presentation().hosts.contains(&shown.host) {
             found = found.about_host(&shown.host);

@@ -17,7 +17,7 @@ const FAULTS_MIN: usize = 3;
 pub(super) fn leading_to_failure(report: &RunReport, programs: &[String]) -> Vec<String> {
     let cause = report.cause().unwrap_or_default();
     // A missed deadline is noticed long after its cause, and any host may have that cause.
-    let (end, mut subjects) = match (cause.last_progress(), &report.violation) {
+    let (end, mut subjects) = match (cause.progress_at, &report.violation) {
         (Some(progress), _) if programs.is_empty() => (progress, Vec::new()),
         (_, Some(violation)) => {
             let hosts = facts_of(&cause).hosts.iter();
@@ -35,7 +35,7 @@ pub(super) fn leading_to_failure(report: &RunReport, programs: &[String]) -> Vec
     let mut relevant = Vec::from_iter(report.timeline.iter().filter(is_shown));
     let earlier = relevant.partition_point(|entry| entry.at.as_ms() <= end.as_ms());
     // The fault that has prevented all further progress can follow the last progress.
-    let is_stalled = cause.last_progress() == Some(end);
+    let is_stalled = cause.progress_at == Some(end);
     relevant.truncate(earlier + if is_stalled { EVENTS_MAX / 2 } else { 0 });
     let selected = select(&relevant, &subjects);
     // The last timestamp is the widest.

@@ -15,6 +15,7 @@ use zabsim_engine::run::RunOutcome;
 use zabsim_engine::spec::ProgramOutline;
 use zabsim_engine::spec::seed::{parse_seed, short_seed};
 use zabsim_types::behavior::title;
+use zabsim_types::cause::Code;
 use zabsim_types::run::Verdict;
 use zabsim_types::text::by_name;
 use zabsim_types::visible::shown;
@@ -120,7 +121,7 @@ impl Reporter {
         let (report, names) = (&outcome.report, ProgramOutline::all_names(&case.programs()));
         let is_test_panic = report
             .cause()
-            .is_some_and(|cause| cause.code == "test-panicked");
+            .is_some_and(|cause| cause.code == Code::TestPanicked);
         let condensed = report
             .cause()
             .and_then(|cause| cause.presentation().condensed);

@@ -16,7 +16,7 @@
 //! the sequence numbers of sequential nodes scales better.
 //!
 //! ```
-//! # zabsim::check([1], |sim| async move {
+//! # zabsim::simulate([1], |sim| async move {
 //! # let example = async {
 //! use zabsim_client::recipes::atomic_long::DistributedAtomicLong;
 //!
@@ -30,6 +30,7 @@
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
 //! # example.await.expect("the example succeeds");
+//! # Ok(())
 //! # });
 //! ```
 

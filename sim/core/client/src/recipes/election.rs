@@ -15,7 +15,7 @@
 //! fails `one-leader-per-term`.
 //!
 //! ```
-//! # zabsim::check([1], |sim| async move {
+//! # zabsim::simulate([1], |sim| async move {
 //! # let example = async {
 //! use zabsim_client::recipes::election::Election;
 //!
@@ -33,6 +33,7 @@
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
 //! # example.await.expect("the example succeeds");
+//! # Ok(())
 //! # });
 //! ```
 

@@ -11,7 +11,7 @@
 //! A crashed member stays visible, with its last published data, until its session expires.
 //!
 //! ```
-//! # zabsim::check([1], |sim| async move {
+//! # zabsim::simulate([1], |sim| async move {
 //! # let example = async {
 //! use zabsim_client::recipes::group::GroupMembership;
 //!
@@ -37,6 +37,7 @@
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
 //! # example.await.expect("the example succeeds");
+//! # Ok(())
 //! # });
 //! ```
 

@@ -24,7 +24,7 @@
 //! # Example
 //!
 //! ```
-//! # zabsim::check([1], |sim| async move {
+//! # zabsim::simulate([1], |sim| async move {
 //! # let example = async {
 //! use zabsim_client::recipes::{fenced::FencedResource, lock::Lock};
 //!
@@ -40,6 +40,7 @@
 //! # Ok::<(), Box<dyn std::error::Error + Send + Sync>>(())
 //! # };
 //! # example.await.expect("the example succeeds");
+//! # Ok(())
 //! # });
 //! ```
 

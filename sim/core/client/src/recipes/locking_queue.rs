@@ -16,7 +16,7 @@
 //! effects outside ZooKeeper should carry the [`token`](Claimed::token).
 //!
 //! ```
-//! # zabsim::check([1], |sim| async move {
+//! # zabsim::simulate([1], |sim| async move {
 //! # let example = async {
 //! use zabsim_client::recipes::locking_queue::LockingQueue;
 //!
@@ -33,6 +33,7 @@
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
 //! # example.await.expect("the example succeeds");
+//! # Ok(())
 //! # });
 //! ```
 

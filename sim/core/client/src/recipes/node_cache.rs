@@ -11,7 +11,7 @@
 //! in use concurrently, add a [`double_barrier`](super::double_barrier).
 //!
 //! ```
-//! # zabsim::check([1], |sim| async move {
+//! # zabsim::simulate([1], |sim| async move {
 //! # let example = async {
 //! use zabsim_client::recipes::node_cache::{NodeCache, set};
 //!
@@ -26,6 +26,7 @@
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
 //! # example.await.expect("the example succeeds");
+//! # Ok(())
 //! # });
 //! ```
 

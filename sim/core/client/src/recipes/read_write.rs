@@ -19,7 +19,7 @@
 //! # Example
 //!
 //! ```
-//! # zabsim::check([1], |sim| async move {
+//! # zabsim::simulate([1], |sim| async move {
 //! # let example = async {
 //! use zabsim_client::recipes::read_write::ReadWriteLock;
 //!
@@ -35,6 +35,7 @@
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
 //! # example.await.expect("the example succeeds");
+//! # Ok(())
 //! # });
 //! ```
 

@@ -26,7 +26,9 @@
 //! assert_eq!(Ring::of([]).member_for(7), None);
 //! ```
 
+use fnv::FnvHasher;
 use std::collections::BTreeSet;
+use std::hash::Hasher;
 use std::sync::Arc;
 use zabsim_collections::CompactSort;
 
@@ -80,10 +82,9 @@ impl Ring {
 
 /// Hashes a name with 64-bit FNV-1a, which is stable across platforms and releases.
 pub fn hash(name: &str) -> u64 {
-    let bytes = name.bytes();
-    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)
-    })
+    let mut hasher = FnvHasher::default();
+    hasher.write(name.as_bytes());
+    hasher.finish()
 }
 
 /// Spreads nearby numbers over the whole ring (SplitMix64).

@@ -16,7 +16,7 @@
 //! not fencing tokens, because there are several holders.
 //!
 //! ```
-//! # zabsim::check([1], |sim| async move {
+//! # zabsim::simulate([1], |sim| async move {
 //! # let example = async {
 //! use zabsim_client::recipes::semaphore::Semaphore;
 //!
@@ -31,6 +31,7 @@
 //! # Ok::<(), zabsim_client::ClientError>(())
 //! # };
 //! # example.await.expect("the example succeeds");
+//! # Ok(())
 //! # });
 //! ```
 

@@ -116,6 +116,7 @@ impl<S: Derivable> Branch<S> {
             action,
             lasts_us,
             generated: true,
+            aim: None,
         });
         label
     }

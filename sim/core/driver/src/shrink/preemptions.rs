@@ -38,6 +38,7 @@ pub(super) fn with_listed<S: Subject>(scenario: &S, preemptions: &[(String, Pree
             },
             lasts_us: None,
             generated: true,
+            aim: None,
         });
     }
     out

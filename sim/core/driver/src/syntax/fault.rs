@@ -13,6 +13,7 @@ pub fn read(table: &Table<'_>, default_label: String) -> Result<Fault, FormatErr
         action: action::read(table.require("do")?.table("`do`")?)?,
         lasts_us: table.optional("for", Value::duration_us)?,
         generated: table.optional("generated", Value::bool)? == Some(true),
+        aim: None,
     })
 }
 

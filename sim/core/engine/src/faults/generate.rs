@@ -289,6 +289,7 @@ fn generate_from_template(
             programs,
             burst,
             label: format!("{RANDOM_PREFIX}{}-{}", template.name, burst.number),
+            aim: super::aimed::aimed_kind(template.name),
             out: &mut *out,
         };
         (template.generate)(&mut generator);

@@ -79,6 +79,7 @@ fn fault(label: &str, trigger: Trigger, action: Action) -> Fault {
         action,
         lasts_us: None,
         generated: false,
+        aim: None,
     }
 }
 

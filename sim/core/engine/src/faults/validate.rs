@@ -158,6 +158,7 @@ pub fn validate_command(
         action: action.clone(),
         lasts_us,
         generated: false,
+        aim: None,
     };
     scope.check_fault(&fault).map_err(|(_, problem)| problem)
 }

@@ -24,7 +24,7 @@ pub fn first_vacancy(
     {
         let (what, within) = (quoted(&held.what), text::duration(within_us));
         return Err(diagnosis!(
-            "no-fault-free-period",
+            NoFaultFreePeriod,
             "cannot check that {what} has a holder within {within}: the run has no fault-free \
              period of {within}; increase `duration` or decrease `within`"
         )

@@ -115,6 +115,6 @@ fn on_new_thread<T: Send>(f: impl FnOnce() -> T + Send) -> T {
 /// Calls `driver` and converts a panic into `Ending::Panicked`.
 fn catch_panic(simulator: &mut Simulator, driver: impl FnOnce(&mut Simulator) -> Ending) -> Ending {
     let caught = panics::caught(AssertUnwindSafe(|| driver(simulator)));
-    let panicked = |message: String| diagnosis!("panicked", "{message}").with_error(&message);
+    let panicked = |message: String| diagnosis!(Panicked, "{message}").with_error(&message);
     caught.unwrap_or_else(|message| Ending::Panicked(panicked(message)))
 }

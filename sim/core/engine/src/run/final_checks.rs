@@ -48,7 +48,7 @@ impl FinalChecks {
         } else if let Err(message) = panics::caught(AssertUnwindSafe(|| {
             checks.check_all(simulator, options, extension)
         })) {
-            let failure = diagnosis!("check-panicked", "a check panicked: {message}");
+            let failure = diagnosis!(CheckPanicked, "a check panicked: {message}");
             *ending = Ending::Panicked(failure.with_error(&message));
         }
         checks.reports.push(liveness_report(simulator, ending));
@@ -122,7 +122,7 @@ impl FinalChecks {
             return false;
         };
         let found = diagnosis!(
-            "custom-scheme",
+            CustomScheme,
             "the clients' history cannot be checked, because the servers accepted the \
              authentication scheme {}, whose rules zabsim does not know; use `digest` in tests",
             quoted(scheme)

@@ -164,7 +164,7 @@ pub(super) fn check_history(
         Ok(witness) => witness,
         Err(reason) => {
             let found = diagnosis!(
-                "unreadable-transaction",
+                UnreadableTransaction,
                 "cannot decode a committed transaction: {reason}"
             );
             let found = found.with_error(reason);

@@ -95,7 +95,7 @@ fn settle(simulator: &mut Simulator) -> Ending {
     }
     if !settled {
         let found = diagnosis!(
-            "servers-disagree",
+            ServersDisagree,
             "all clients finished, but the servers did not converge"
         );
         let found = found.with_presentation(|presentation| presentation.timed_out = true);

@@ -1,6 +1,7 @@
 //! The failures that halt the event loop.
 
 use crate::environment::event_queue::Event;
+use zabsim_types::cause::Code;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::{Time, diagnosis};
 
@@ -66,7 +67,7 @@ impl Control {
     pub fn halt_at_limitation(&mut self, host: &str, reason: &str) {
         let message = format!("zabsim cannot simulate {host}: {reason}");
         self.limitation
-            .get_or_insert(Diagnosis::new("not-simulated", message).with_error(reason));
+            .get_or_insert(Diagnosis::new(Code::NotSimulated, message).with_error(reason));
     }
 
     /// Records that virtual time has advanced.
@@ -80,7 +81,7 @@ impl Control {
         self.events_at_instant += 1;
         if self.events_at_instant > EVENTS_AT_INSTANT_MAX {
             self.halt_at_livelock(diagnosis!(
-                "event-loop",
+                EventLoop,
                 "virtual time cannot advance: {EVENTS_AT_INSTANT_MAX} events at {at}, each \
                  scheduling another without a delay; the last was {event:?}"
             ));

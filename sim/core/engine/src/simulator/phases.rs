@@ -319,7 +319,7 @@ impl Inspector<'_> {
             .into_iter()
             .map(|(who, wait)| WaitingClient::new(who, Some(wait.since), wait.what));
         let found =
-            diagnosis!("test-timeout", "{}", clauses.join(CLAUSE_SEPARATOR)).about((leader, facts));
+            diagnosis!(TestTimeout, "{}", clauses.join(CLAUSE_SEPARATOR)).about((leader, facts));
         self.servers
             .with_server_waits(found)
             .with_presentation(|shown| {
@@ -348,7 +348,7 @@ impl Inspector<'_> {
             false => "because too few voters are up to form a quorum",
         };
         diagnosis!(
-            "no-leader",
+            NoLeader,
             "no leader is established, {reason} ({} of {}: {})",
             up.len(),
             self.servers.voters().len(),
@@ -384,7 +384,7 @@ impl Inspector<'_> {
             }
         };
         diagnosis!(
-            "client-stuck",
+            ClientStuck,
             "{waits}; {connection} and {responses} since all faults ended at {}",
             self.faults.healed_at()
         )

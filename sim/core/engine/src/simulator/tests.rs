@@ -295,6 +295,7 @@ fn programs_that_wake_others_have_the_same_trace_bare_and_under_madsim() {
         action: Action::ClientCrash { clients: vec![1] },
         lasts_us: None,
         generated: false,
+        aim: None,
     });
     let (_, _, history) = run_on_both_executors(&plan, 1, programs);
     let completed = history

@@ -5,7 +5,6 @@
 //! to other copies. It adds no kind of fault, because the system may not promise to survive others.
 
 use super::situation::{Condition, Situation};
-use crate::faults::aimed::aimed_kind;
 use crate::faults::validate;
 use crate::spec::renaming::{names_host, rename_hosts};
 use crate::spec::{Action, Fault, FaultSelection, Plan, ProgramOutline, Trigger, streams};
@@ -91,11 +90,7 @@ impl Original {
     /// the effect of other faults depends on their site.
     pub(super) fn aimed_again(&self, gone: &Situation) -> Option<Variation> {
         let (mut out, mut selection) = (self.run.clone(), FaultSelection::default());
-        let aimed = Vec::from_iter(
-            out.plan
-                .faults
-                .extract_if(.., |it| aimed_kind(it).is_some()),
-        );
+        let aimed = Vec::from_iter(out.plan.faults.extract_if(.., |fault| fault.aim.is_some()));
         let partitions = aimed
             .iter()
             .filter(|it| matches!(it.action, Action::Partition { .. }));
@@ -116,7 +111,7 @@ impl Original {
         if selection.targets.included.is_empty() {
             return None;
         }
-        let kinds = BTreeSet::from_iter(aimed.iter().filter_map(aimed_kind));
+        let kinds = BTreeSet::from_iter(aimed.iter().filter_map(|fault| fault.aim));
         selection.kinds.included = kinds.into_iter().map(String::from).collect();
         selection.failures_max = u32::try_from(aimed.len()).ok();
         out.aimed = Some(selection);

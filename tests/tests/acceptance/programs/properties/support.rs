@@ -33,7 +33,7 @@ pub(super) fn assert_check(outcome: &Outcome, check_name: &str, expected: Result
     let actual = report
         .cause()
         .map_or(Ok(check.examined), |cause| Err(cause.code));
-    assert_eq!(actual, expected.map_err(String::from), "{stdout}");
+    assert_eq!(actual, expected.map_err(Into::into), "{stdout}");
     assert_eq!(
         (outcome.code == 0, check.ok),
         (expected.is_ok(), expected.is_ok()),

@@ -66,7 +66,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 let (process, cited) = (call.process(), [create.invoked, idle.done]);
                 finding.fail_with_events(history.time(idle.done), &cited, || {
                     diagnosis!(
-                        "node-leaked",
+                        NodeLeaked,
                         "client {} no longer holds or awaits {}, but has not deleted {}",
                         process.0,
                         call.object,

@@ -80,7 +80,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                     let cited = [request.invoked, request.done];
                     finding.fail_with_events(time_of(record, history), &cited, || {
                         diagnosis!(
-                            "unknown-outcome-hidden",
+                            UnknownOutcomeHidden,
                             "client {} reported that a request had no effect, although it was \
                              sent and got no reply",
                             process.0
@@ -172,7 +172,7 @@ fn check_request(
         let (process, cited) = (request.process(), [request.invoked, outage.disconnected]);
         finding.fail_with_events(history.time(outage.disconnected), &cited, || {
             diagnosis!(
-                "request-outlived-connection",
+                RequestOutlivedConnection,
                 "client {} lost its connection, but an in-flight request did not fail",
                 process.0
             )
@@ -188,7 +188,7 @@ fn check_request(
         let (process, cited) = (request.process(), [request.invoked, request.done]);
         finding.fail_with_events(history.time(request.done), &cited, || {
             diagnosis!(
-                "queued-request-failed",
+                QueuedRequestFailed,
                 "client {} failed a queued request with ConnectionLoss instead of waiting for the \
                  next connection",
                 process.0
@@ -221,7 +221,7 @@ fn check_expiry(
     {
         finding.fail_with_events(deadline, &[outage.disconnected], || {
             diagnosis!(
-                "session-kept-without-server",
+                SessionKeptWithoutServer,
                 "client {} has had no server since {disconnected}, which is longer than 4/3 of its \
                  session timeout of {} ms, but has not reported the session as expired",
                 process.0,

@@ -89,7 +89,7 @@ fn check_result(
             if let Some(passed) = earlier.filter(blocks).nth(admitted - 1) {
                 finding.fail_with_events(time_of(ended, history), &[listing.done], || {
                     diagnosis!(
-                        "contender-passed",
+                        ContenderPassed,
                         "client {} acquired {object} at zxid {state}, although {} had a prior \
                          right to it",
                         process.0,
@@ -104,7 +104,7 @@ fn check_result(
             if names.len() <= admitted {
                 finding.fail_with_events(time_of(ended, history), &[listing.done], || {
                     diagnosis!(
-                        "refused-although-free",
+                        RefusedAlthoughFree,
                         "client {} was refused {object}, although the queue admits {admitted} and \
                          its length was {}",
                         process.0,
@@ -137,7 +137,7 @@ fn check_wakeups(evidence: &Evidence<'_>, queued: &[Option<Queued<'_>>], finding
             finding.fail(time_of(record, &evidence.history), || {
                 let (one, other) = (&first.node.path, &woken.node.path);
                 diagnosis!(
-                    "herd-woken",
+                    HerdWoken,
                     "the change of {path} at zxid {zxid} woke the owners of both {one} and {other}"
                 )
                 .about((path, zxid, one, other))

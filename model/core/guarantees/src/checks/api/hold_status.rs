@@ -161,7 +161,7 @@ impl<'a> Client<'a> {
         let missed = missed.filter(|_| !is_wakeup).map(|loss| {
             loss.is_awaited = false;
             diagnosis!(
-                "loss-not-signaled",
+                LossNotSignaled,
                 "is no longer certain of {}, but the task that awaits `lost` was not woken",
                 loss.object
             )
@@ -191,7 +191,7 @@ impl<'a> Client<'a> {
                         false => Status::Uncertain.reason(),
                     };
                     diagnosis!(
-                        "acquired-while-detached",
+                        AcquiredWhileDetached,
                         "acquired {object}, although {reason}"
                     )
                     .about(object)
@@ -259,7 +259,7 @@ impl<'a> Client<'a> {
         };
         (is_ready != is_lost).then(|| {
             diagnosis!(
-                "wrong-hold-status",
+                WrongHoldStatus,
                 "polled `lost`, which {did}, although its hold on {} {was}",
                 loss.object
             )
@@ -282,7 +282,7 @@ impl<'a> Client<'a> {
         (is_held || is_queued).then(|| {
             let state = if is_held { "holds" } else { "is queued for" };
             diagnosis!(
-                "reentrant-lock-queued-twice",
+                ReentrantLockQueuedTwice,
                 "queues for the reentrant lock {object}, although it already {state} that lock"
             )
             .about(object)
@@ -299,7 +299,7 @@ fn check_report(
 ) -> Option<Diagnosis> {
     (result != (hold.status == status)).then(|| {
         diagnosis!(
-            "wrong-hold-status",
+            WrongHoldStatus,
             "got {result} from `{method}` for its hold on {}, although {}",
             hold.object,
             hold.status.reason()

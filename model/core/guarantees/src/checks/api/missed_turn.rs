@@ -55,7 +55,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
         let (process, object) = (call.process(), call.object);
         finding.fail_with_events(time_of(record, history), &[read.invoked, read.done], || {
             diagnosis!(
-                "turn-missed",
+                TurnMissed,
                 "client {} waits for a change at {object}, although it has seen that {what}",
                 process.0
             )

@@ -54,7 +54,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             };
             participants.iter().all(has_voted).then(|| {
                 diagnosis!(
-                    "blocked-with-all-votes",
+                    BlockedWithAllVotes,
                     "client {} waits for the outcome of {object} instead of committing it, \
                      although it has seen every participant's vote",
                     process.0
@@ -66,7 +66,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             let mut meanwhile = changes.take_while(|change| change.zxid > first.zxid);
             meanwhile.find(|it| !is_closed(it.data)).map(|removal| {
                 diagnosis!(
-                    "removal-missed",
+                    RemovalMissed,
                     "client {} keeps waiting at {object}, which was removed at zxid {} during its \
                      wait",
                     process.0,

@@ -7,8 +7,9 @@
 use crate::checks::replay::api::{RecipeCall, time_of};
 use crate::checks::replay::history::{At, Call, NEVER};
 use crate::checks::{Check, Evidence, Finding, Skipped};
+use zabsim_types::Op;
 use zabsim_types::api_log::{CallResult, Method};
-use zabsim_types::{Op, diagnosis};
+use zabsim_types::cause::Code;
 
 pub(crate) const CHECK: Check = Check {
     name: "recipe-writes",
@@ -31,18 +32,17 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
         let writes = writes.filter(|request| is_update_of(call, request));
         let cited: Vec<At> = writes.map(|request| request.invoked).collect();
         let (code, outcome) = match (cited.len(), call.result) {
-            (2.., _) => ("written-twice", "took effect more than once"),
-            (1, CallResult::NotApplied) => ("failure-applied", "failed, but took effect"),
-            (0, CallResult::Applied) => ("success-not-applied", "succeeded, but had no effect"),
+            (2.., _) => (Code::WrittenTwice, "took effect more than once"),
+            (1, CallResult::NotApplied) => (Code::FailureApplied, "failed, but took effect"),
+            (0, CallResult::Applied) => (Code::SuccessNotApplied, "succeeded, but had no effect"),
             _ => continue,
         };
         let ended = call.ended.map(|ended| time_of(ended, history));
         finding.fail_with_events(ended.unwrap_or(history.time(NEVER)), &cited, || {
             let (process, object) = (call.process(), call.object);
-            diagnosis!(
+            zabsim_types::cause::Diagnosis::new(
                 code,
-                "client {}'s {update} of {object} {outcome}",
-                process.0
+                format!("client {}'s {update} of {object} {outcome}", process.0),
             )
             .about((process, object))
             .with("method", update)

@@ -39,7 +39,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 if change < *in_use {
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
                         diagnosis!(
-                            "configuration-went-back",
+                            ConfigurationWentBack,
                             "client {client} uses version {change} of {object} after using the \
                              newer version {in_use}"
                         )
@@ -63,7 +63,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
                         let config_used = plan.config_used;
                         diagnosis!(
-                            "ran-with-older-configuration",
+                            RanWithOlderConfiguration,
                             "client {client} executed {object} with configuration {in_use}, but the \
                              run was planned with configuration {config_used}"
                         ).about((ProcessId(client), object, *in_use, config_used))
@@ -83,7 +83,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
         if config_used != newest_config {
             finding.fail(evidence.seen(*created), || {
                 diagnosis!(
-                    "planned-with-older-configuration",
+                    PlannedWithOlderConfiguration,
                     "{run} was planned at {created} with configuration {config_used}, but the \
                      latest was {newest_config}"
                 )

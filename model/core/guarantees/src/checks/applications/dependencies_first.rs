@@ -39,7 +39,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 finding.fail_with_events(history.time(record.at), &[record.at], || {
                     let client = history.clients()[record.client as usize].0;
                     diagnosis!(
-                        "ran-before-dependency",
+                        RanBeforeDependency,
                         "client {client} executed {path} before its dependency {dependency}"
                     )
                     .about((ProcessId(client), path))

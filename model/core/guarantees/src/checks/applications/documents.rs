@@ -44,7 +44,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             finding.fail_with_events(history.time(record.at), &[stored_at, record.at], || {
                 let client = history.clients()[record.client as usize].0;
                 diagnosis!(
-                    "stored-older-version",
+                    StoredOlderVersion,
                     "client {client} stored {document} at version {version}, overwriting the \
                      newer version {newest}"
                 )
@@ -70,7 +70,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
         if newest < *version {
             finding.fail(end, || {
                 diagnosis!(
-                    "document-stale-at-end",
+                    DocumentStaleAtEnd,
                     "{document} is stored at version {newest}, but its latest version is {version}"
                 )
                 .about((document, newest, version))

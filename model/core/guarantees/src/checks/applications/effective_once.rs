@@ -29,7 +29,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 let object = history.objects[record.object as usize];
                 let client = |index: u32| history.clients()[index as usize].0;
                 diagnosis!(
-                    "effective-twice",
+                    EffectiveTwice,
                     "{object} took effect twice: by client {} with token {first_token}, and by client {} with token {token}",
                     client(first_record.client),
                     client(record.client)

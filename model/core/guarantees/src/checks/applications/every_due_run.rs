@@ -40,7 +40,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             finding.fail(planned, || {
                 let created = plan.created;
                 diagnosis!(
-                    "planned-for-unknown-workflow",
+                    PlannedForUnknownWorkflow,
                     "{run} was planned at {created}, which does not match its workflow \
                      \"{workflow}\""
                 )
@@ -65,12 +65,10 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             }
             finding.fail(end, || {
                 let reason = match workflows.plans.contains_key(&*run) {
-                    true => diagnosis!(
-                        "due-run-incomplete",
-                        "{} never took effect",
-                        missing.join(", ")
-                    ),
-                    false => diagnosis!("due-run-never-planned", "no client planned it"),
+                    true => {
+                        diagnosis!(DueRunIncomplete, "{} never took effect", missing.join(", "))
+                    }
+                    false => diagnosis!(DueRunNeverPlanned, "no client planned it"),
                 };
                 reason
                     .map_message(|reason| {

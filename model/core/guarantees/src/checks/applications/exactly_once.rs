@@ -99,7 +99,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             if processed_count < count {
                 finding.fail(end, || {
                     diagnosis!(
-                        "elements-unprocessed",
+                        ElementsUnprocessed,
                         "{path} has {count} elements, of which only {processed_count} are in its \
                          results"
                     )
@@ -152,7 +152,7 @@ impl Pipeline {
         if to < self.processed_count || to > self.elements.len() {
             let (from, count) = (self.processed_count, self.elements.len());
             return Some(diagnosis!(
-                "checkpoint-out-of-range",
+                CheckpointOutOfRange,
                 "the previous checkpoint was at {from} and the input has {count} elements"
             ));
         }
@@ -178,7 +178,7 @@ impl Pipeline {
         let (actual, expected) = (self.results.get(window), self.expected.get(window));
         Some(
             diagnosis!(
-                "wrong-window-result",
+                WrongWindowResult,
                 "the result of window {window} is {}; a sequential run produces {}",
                 format_result(actual),
                 format_result(expected)

@@ -68,11 +68,11 @@ fn find_imbalance(table: &Routing) -> Option<Diagnosis> {
     let non_member = table.shards.iter().find(|node| !table.nodes.contains(node));
     match non_member {
         Some(node) => Some(diagnosis!(
-            "shard-on-unknown-node",
+            ShardOnUnknownNode,
             "node {node} is not a member"
         )),
         None if max_load > min_load + 1 => Some(diagnosis!(
-            "unbalanced-shards",
+            UnbalancedShards,
             "node {busiest_node} has {max_load} shards, and node {idlest_node} has {min_load}"
         )),
         None => None,
@@ -87,7 +87,7 @@ fn find_needless_move(previous: &Routing, table: &Routing) -> Option<Diagnosis> 
     });
     let (shard, (from, to)) = needless.next()?;
     Some(diagnosis!(
-        "shard-moved-needlessly",
+        ShardMovedNeedlessly,
         "shard {shard} moved from node {from} to node {to}, although neither node joined or left"
     ))
 }

@@ -118,18 +118,16 @@ fn find_unavailability(
     else {
         return Some((
             Zxid::ZERO,
-            diagnosis!("called-unknown-node", "which never existed"),
+            diagnosis!(CalledUnknownNode, "which never existed"),
         ));
     };
     let reason = match node_data {
-        None => diagnosis!(
-            "called-removed-node",
-            "which transaction {change} had removed"
-        )
-        .about(change),
+        None => {
+            diagnosis!(CalledRemovedNode, "which transaction {change} had removed").about(change)
+        }
         Some(data) => {
             let text = String::from_utf8_lossy(data.as_deref().unwrap_or_default());
-            diagnosis!("called-unready-node", "which was \"{text}\" as of {change}").about(change)
+            diagnosis!(CalledUnreadyNode, "which was \"{text}\" as of {change}").about(change)
         }
     };
     Some((*change, reason))

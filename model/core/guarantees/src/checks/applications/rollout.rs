@@ -41,7 +41,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             finding.fail_with_events(history.time(record.at), &[installed_at, record.at], || {
                 let client = history.clients()[record.client as usize].0;
                 diagnosis!(
-                    "installed-older-version",
+                    InstalledOlderVersion,
                     "client {client} installed version {change} of {object} after installing \
                      version {before}"
                 )
@@ -77,7 +77,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 finding.fail(end, || {
                     let client = client.0;
                     diagnosis!(
-                        "stale-at-end",
+                        StaleAtEnd,
                         "client {client} ended with version {change} of {object}, but the latest \
                          is {newest}"
                     )

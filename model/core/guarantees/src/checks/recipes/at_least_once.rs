@@ -49,7 +49,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 let client = history.clients()[call.client as usize].0;
                 let path = change.path;
                 diagnosis!(
-                    "removed-before-done",
+                    RemovedBeforeDone,
                     "client {client} removed {path} before it finished processing the element"
                 )
                 .about((ProcessId(client), path))

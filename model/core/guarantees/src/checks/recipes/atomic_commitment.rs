@@ -69,7 +69,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 if first.committed != committed {
                     fail(
                         diagnosis!(
-                            "outcomes-differ",
+                            OutcomesDiffer,
                             "but client {} learned that it was {}",
                             client(first.client),
                             outcome_name(first.committed)
@@ -80,7 +80,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 let yes_count = yes_votes.get(path).map_or(0, SortedSet::len);
                 if committed && yes_count < participants as usize {
                     fail(diagnosis!(
-                        "committed-without-all-votes",
+                        CommittedWithoutAllVotes,
                         "but only {yes_count} of {participants} participants had voted to commit"
                     ));
                 }

@@ -75,7 +75,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             finding.fail_with_events(hold.time, &[hold.claimed_at as u32], || {
                 let (client, object) = (hold.process.0, hold.object);
                 diagnosis!(
-                    "entered-early",
+                    EnteredEarly,
                     "client {client} entered the barrier {object}, which requires {size} \
                      participants, but at most {arrived} had arrived"
                 )
@@ -105,7 +105,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 let (client, object) = (exit.process.0, exit.object);
                 let other = other.hold.process.0;
                 diagnosis!(
-                    "left-early",
+                    LeftEarly,
                     "client {client} left the barrier {object} before client {other} had finished"
                 )
                 .about((ProcessId(client), object, ProcessId(other)))

@@ -386,7 +386,7 @@ pub(crate) fn verify_claim(
     let Some(own) = contenders.by_token(*object_index, *token) else {
         finding.fail_with_events(hold.time, &[hold.claimed_at as u32], || {
             diagnosis!(
-                "token-without-node",
+                TokenWithoutNode,
                 "{claim}, but that transaction did not create a contender node"
             )
             .about(claimed)
@@ -398,7 +398,7 @@ pub(crate) fn verify_claim(
         finding.fail_with_events(hold.time, &cited, || {
             let (owner, session) = (own.owner, hold.session);
             diagnosis!(
-                "node-of-other-session",
+                NodeOfOtherSession,
                 "{claim}, but {} belongs to session {owner}, not to the client's session {session}",
                 own.path
             )
@@ -411,7 +411,7 @@ pub(crate) fn verify_claim(
         let disconnected = contenders.history.time(disconnected);
         finding.fail_with_events(disconnected, &cited, || {
             diagnosis!(
-                "held-after-disconnect",
+                HeldAfterDisconnect,
                 "{claim}, and continued after it was notified of a connection loss at \
                  {disconnected}"
             )
@@ -424,7 +424,7 @@ pub(crate) fn verify_claim(
             &contenders.evidence_positions(hold, recipe, &[*token, deleted]),
             || {
                 diagnosis!(
-                    "held-after-node-deleted",
+                    HeldAfterNodeDeleted,
                     "{claim}, but it had observed zxid {newest_seen}, at which {} was already \
                      deleted",
                     own.path
@@ -443,7 +443,7 @@ pub(crate) fn verify_claim(
                 None => "until the end of the run".to_owned(),
             };
             diagnosis!(
-                "held-out-of-turn",
+                HeldOutOfTurn,
                 "{claim} after observing zxid {newest_seen}, but {} (created at {}) was ahead \
                  of it {until}",
                 older.path,

@@ -82,7 +82,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                     let newest = *newest;
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
                         diagnosis!(
-                            "view-went-back",
+                            ViewWentBack,
                             "client {} cached version {version} of {path} after caching version \
                              {newest}",
                             client()
@@ -105,7 +105,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                         None => {
                             finding.fail_with_events(history.time(record.at), &[record.at], || {
                                 diagnosis!(
-                                    "view-dropped-live-node",
+                                    ViewDroppedLiveNode,
                                     "client {} dropped version {previous} of {path} from its view, \
                                  but the node was never deleted",
                                     client()
@@ -123,7 +123,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 if version != Zxid::ZERO && change_index.is_err() {
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
                         diagnosis!(
-                            "view-of-unrelated-transaction",
+                            ViewOfUnrelatedTransaction,
                             "client {} cached version {version} of {path}, but that transaction \
                              did not modify the node",
                             client()
@@ -141,7 +141,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 if cached != version {
                     finding.fail_with_events(history.time(record.at), &[record.at], || {
                         diagnosis!(
-                            "used-older-version",
+                            UsedOlderVersion,
                             "client {} used version {version} of {path}, but its view has \
                              version {cached}",
                             client()
@@ -216,13 +216,13 @@ fn find_stale_node(
         if cached != Zxid::ZERO && cached < required_version {
             return Some(match at_refresh.data {
                 Some(_) => diagnosis!(
-                    "view-has-stale-node",
+                    ViewHasStaleNode,
                     "but the view has version {cached} of {path}, which transaction \
                          {required_version} had modified"
                 )
                 .about((cached, path, required_version)),
                 None => diagnosis!(
-                    "view-has-deleted-node",
+                    ViewHasDeletedNode,
                     "but the view contains {path}, which transaction {required_version} had \
                      deleted"
                 )
@@ -238,7 +238,7 @@ fn find_stale_node(
         {
             return Some(
                 diagnosis!(
-                    "view-lacks-node",
+                    ViewLacksNode,
                     "but the view lacks {path}, which existed at version {required_version}"
                 )
                 .about((path, required_version)),

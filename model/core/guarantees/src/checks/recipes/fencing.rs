@@ -36,7 +36,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 let object = history.objects[record.object as usize];
                 let client = history.clients()[record.client as usize].0;
                 diagnosis!(
-                    "wrong-fencing-decision",
+                    WrongFencingDecision,
                     "{object} {verb} a write from client {client} with fencing token {token}; the \
                      newest token was {newest}"
                 )

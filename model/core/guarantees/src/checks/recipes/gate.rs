@@ -80,7 +80,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                             false => ("open", "closed"),
                         };
                         diagnosis!(
-                            "stale-gate-state",
+                            StaleGateState,
                             "client {client} found {object} {reported}, but it had been {actual} \
                              since {last_change}, before the client arrived"
                         )

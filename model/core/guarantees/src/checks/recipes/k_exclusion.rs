@@ -99,7 +99,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                     "{clients} {} concurrently{limit_note}, and {sessions} alive",
                     hold.object
                 );
-                diagnosis!("too-many-holders", "{summary} at {state}")
+                diagnosis!(TooManyHolders, "{summary} at {state}")
                     .about((holder_ids, hold.object, state))
                     .with_presentation(|shown| shown.summary = Some(summary))
             });

@@ -50,7 +50,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
         if held_tokens.get(&hold) != Some(&token) {
             finding.fail_with_events(at, &[record.at], || {
                 diagnosis!(
-                    "lock-of-set-not-held",
+                    LockOfSetNotHeld,
                     "client {client} claims a lock set, but does not hold {path} with token \
                      {token}"
                 )
@@ -66,7 +66,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
         if (earlier_path < path) != (earlier_token < token) {
             finding.fail_with_events(at, &[earlier.at, record.at], || {
                 diagnosis!(
-                    "locks-out-of-order",
+                    LocksOutOfOrder,
                     "client {client} acquired {earlier_path} and {path} out of path order, which \
                      can deadlock"
                 )

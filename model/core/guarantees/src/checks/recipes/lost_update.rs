@@ -123,11 +123,11 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
         let increment = exact_match.or_else(|| client_increments.iter().rposition(is_unapplied));
         match (increment, client_increments.last().map(|last| last.amount)) {
             (_, None) => fail(diagnosis!(
-                "unannounced-update",
+                UnannouncedUpdate,
                 "but it had no increment in progress"
             )),
             (None, Some(amount)) => fail(diagnosis!(
-                "update-applied-twice",
+                UpdateAppliedTwice,
                 "but it had already added {amount}"
             )),
             (Some(at), _) => {
@@ -135,7 +135,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 increment.result = Some(new_value);
                 if increment.amount != amount {
                     fail(diagnosis!(
-                        "wrong-increment",
+                        WrongIncrement,
                         "but it intended to add {}",
                         increment.amount
                     ));
@@ -159,7 +159,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 let client = history.clients()[record.client as usize].0;
                 let counter = history.objects[record.object as usize];
                 diagnosis!(
-                    "update-not-in-log",
+                    UpdateNotInLog,
                     "client {client} reported updating {counter} to {to}, but it committed no \
                      such update"
                 )

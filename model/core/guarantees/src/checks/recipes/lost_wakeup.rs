@@ -114,7 +114,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             Some(ClientState::Waiting(recipe)) => finding.fail(end, || {
                 let (path, verb) = (&oldest.path, recipe.verb());
                 diagnosis!(
-                    "first-waiter-not-woken",
+                    FirstWaiterNotWoken,
                     "{client} is still waiting for {object}, although its node {path} is first: \
                      it was never woken, and no client {verb} {object}"
                 )
@@ -124,7 +124,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             _ => finding.fail(end, || {
                 let path = &oldest.path;
                 diagnosis!(
-                    "blocked-by-abandoned-node",
+                    BlockedByAbandonedNode,
                     "{waiting} clients waiting for {object} are blocked by {path}, which {client} \
                      abandoned"
                 )

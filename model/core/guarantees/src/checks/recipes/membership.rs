@@ -36,12 +36,12 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
         let event = &history.events[record.at as usize];
         let reason = match nodes.get(&(record.object, token)) {
             None => Some(diagnosis!(
-                "token-without-node",
+                TokenWithoutNode,
                 "but that transaction did not create a member node"
             )),
             Some(node) if node.owner != event.session => Some(
                 diagnosis!(
-                    "node-of-other-session",
+                    NodeOfOtherSession,
                     "but the node belongs to session {}, not to the client's session {}",
                     node.owner,
                     event.session
@@ -49,10 +49,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 .about((node.owner, event.session)),
             ),
             Some(node) if has_left && node.deleted.is_none_or(|deleted| deleted > newest_seen) => {
-                Some(
-                    diagnosis!("node-not-deleted", "but {} still exists", node.path)
-                        .about(&node.path),
-                )
+                Some(diagnosis!(NodeNotDeleted, "but {} still exists", node.path).about(&node.path))
             }
             Some(_) => None,
         };

@@ -75,14 +75,14 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 };
                 if !route.members.contains(member) {
                     fail(diagnosis!(
-                        "routed-to-unknown-member",
+                        RoutedToUnknownMember,
                         "which is not in its view of the group"
                     ));
                 }
                 if let Some(other) = same_key.iter().find(differs) {
                     let other = other.member;
                     fail(diagnosis!(
-                        "key-moved-needlessly",
+                        KeyMovedNeedlessly,
                         "but it was also routed to {other}, and both views contained both members"
                     ));
                 }

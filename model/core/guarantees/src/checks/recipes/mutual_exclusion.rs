@@ -66,7 +66,7 @@ fn check_tokens_unshared(
             finding.fail_with_events(hold.time, &about, || {
                 let (object, token) = (hold.object, hold.token);
                 diagnosis!(
-                    "token-shared",
+                    TokenShared,
                     "{object} was claimed with token {token} by sessions {owner} and {}",
                     hold.session
                 )
@@ -101,7 +101,7 @@ pub(super) fn check_overlaps(
                     let about = contenders.evidence_positions(hold, recipe, &relevant_zxids);
                     finding.fail_with_events(hold.time, &about, || {
                         diagnosis!(
-                            "node-deleted-while-held",
+                            NodeDeletedWhileHeld,
                             "clients {} and {} both hold {}: {} was deleted at {} while its \
                              holder was still active",
                             older.process.0,

@@ -13,6 +13,7 @@ use crate::checks::replay::history::At;
 use crate::checks::{Check, Evidence, Finding, Skipped};
 use std::fmt;
 use zabsim_collections::Lookup;
+use zabsim_types::cause::Code;
 use zabsim_types::cause::{Diagnosis, without_copy_number};
 use zabsim_types::facts::ClaimName;
 use zabsim_types::text::{quoted, short};
@@ -143,7 +144,7 @@ impl Overlap<'_, '_> {
     }
 
     fn diagnosis(&self) -> Diagnosis {
-        let found = Diagnosis::new("overlapping-claims", self.to_string())
+        let found = Diagnosis::new(Code::OverlappingClaims, self.to_string())
             .about_host(&self.older.claim.who)
             .about_host(&self.newer.claim.who)
             .about(ClaimName(&self.newer.claim.what))

@@ -49,7 +49,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             let about = contenders.evidence_positions(hold, Recipe::Election, &[term]);
             finding.fail_with_events(hold.time, &about, || {
                 diagnosis!(
-                    "two-leaders-in-term",
+                    TwoLeadersInTerm,
                     "term {term} of {object} is led by clients {} and {}",
                     leader.0,
                     hold.process.0
@@ -63,7 +63,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             let about = contenders.evidence_positions(hold, Recipe::Election, &[previous, term]);
             finding.fail_with_events(hold.time, &about, || {
                 diagnosis!(
-                    "term-decreased",
+                    TermDecreased,
                     "client {} leads {object} in term {term} after leading in term {previous}",
                     hold.process.0
                 )

@@ -78,16 +78,16 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
         };
         if let Some(other) = takers.insert((record.object, item), record.client) {
             fail(
-                diagnosis!("taken-twice", "and so did client {}", client(other))
+                diagnosis!(TakenTwice, "and so did client {}", client(other))
                     .about(ProcessId(client(other))),
             );
             continue;
         }
         match deletions.get(&(record.object, item)) {
-            None => fail(diagnosis!("taken-but-not-deleted", "but did not delete it")),
+            None => fail(diagnosis!(TakenButNotDeleted, "but did not delete it")),
             Some(Deletion { deleter, .. }) if *deleter != Some(record.client) => {
                 fail(diagnosis!(
-                    "deleted-by-other-client",
+                    DeletedByOtherClient,
                     "but another client deleted it"
                 ));
             }
@@ -95,11 +95,8 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 skipped_element: Some(other),
                 ..
             }) => fail(
-                diagnosis!(
-                    "taken-out-of-order",
-                    "but {other} was ahead of it in the queue"
-                )
-                .about(other),
+                diagnosis!(TakenOutOfOrder, "but {other} was ahead of it in the queue")
+                    .about(other),
             ),
             Some(_) => {}
         }

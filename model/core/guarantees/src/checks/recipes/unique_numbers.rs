@@ -41,7 +41,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             finding.fail_with_events(history.time(record.at), &[record.at], || {
                 let (client, other) = (client_id(record.client), client_id(other));
                 diagnosis!(
-                    "number-reused",
+                    NumberReused,
                     "client {client} received ID {number} from {path}, which client {other} also \
                      received"
                 )
@@ -53,7 +53,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             finding.fail_with_events(history.time(record.at), &[record.at], || {
                 let client = client_id(record.client);
                 diagnosis!(
-                    "number-decreased",
+                    NumberDecreased,
                     "client {client} received ID {number} from {path} after receiving {previous}"
                 )
                 .about((ProcessId(client), path))
@@ -85,7 +85,7 @@ fn check_real_time_order(evidence: &Evidence<'_>, finding: &mut Finding) {
                 if let Some(earlier) = lower_bounds[id as usize].filter(|bound| *bound > number) {
                     finding.fail(time_of(record, &evidence.history), || {
                         diagnosis!(
-                            "number-out-of-order",
+                            NumberOutOfOrder,
                             "client {} received ID {number} from {path}, although ID {earlier} \
                              had been issued before it asked",
                             process.0

@@ -322,7 +322,7 @@ impl<'a> History<'a> {
                 let index = self.calls.len() as u32;
                 if !self.by_id.insert(*id, index) {
                     return Err(diagnosis!(
-                        "invoked-twice",
+                        InvokedTwice,
                         "call {} is invoked a second time",
                         id.0
                     ));
@@ -395,7 +395,7 @@ impl<'a> History<'a> {
     ) -> Result<(), Diagnosis> {
         let Some(index) = self.by_id.get(id) else {
             return Err(diagnosis!(
-                "completed-without-invocation",
+                CompletedWithoutInvocation,
                 "call {} ends but was never invoked",
                 id.0
             ));
@@ -404,7 +404,7 @@ impl<'a> History<'a> {
         let call = &mut self.calls[index as usize];
         if call.done != NEVER {
             return Err(diagnosis!(
-                "completed-twice",
+                CompletedTwice,
                 "call {} ends a second time",
                 id.0
             ));
@@ -412,7 +412,7 @@ impl<'a> History<'a> {
         if call.client != client {
             let (invoker, completer) = (call.process().0, event.process.0);
             return Err(diagnosis!(
-                "completed-by-other-client",
+                CompletedByOtherClient,
                 "call {} of client {invoker} ends at client {completer}",
                 id.0
             )

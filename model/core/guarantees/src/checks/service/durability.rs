@@ -49,7 +49,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
         }
         finding.fail_with_events(history.time(call.done), &[call.done], || {
             diagnosis!(
-                "reply-not-in-log",
+                ReplyNotInLog,
                 "{} returned at zxid {zxid}, which is not in the committed log",
                 describe_call(call)
             )
@@ -71,7 +71,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             finding.fail_with_events(event.time, &[at as At], || {
                 let client = event.process.0;
                 diagnosis!(
-                    "notification-not-in-log",
+                    NotificationNotInLog,
                     "client {client} received {message_kind} with zxid {zxid}, which is not in \
                      the committed log"
                 )

@@ -43,7 +43,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                     let about = [other.done, call.done];
                     finding.fail_with_events(history.time(call.done), &about, || {
                         diagnosis!(
-                            "replies-out-of-order",
+                            RepliesOutOfOrder,
                             "{} (xid {} on connection {}) returned after {} (xid {} on connection \
                              {})",
                             describe_call(call),
@@ -67,7 +67,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             if (call.is_update() && call.zxid <= floor) || call.zxid < floor {
                 finding.fail_with_events(history.time(call.done), &[call.done], || {
                     diagnosis!(
-                        "applied-out-of-order",
+                        AppliedOutOfOrder,
                         "{} took effect at {}, but its session had already observed {floor}",
                         describe_call(call),
                         call.zxid

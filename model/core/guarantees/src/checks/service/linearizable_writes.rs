@@ -63,7 +63,7 @@ fn check_one_txn_per_update(evidence: &Evidence<'_>, finding: &mut Finding) {
                 finding.fail_with_events(history.time(call.done), &[call.done], || {
                     let other = &history.calls[other as usize];
                     diagnosis!(
-                        "zxid-shared",
+                        ZxidShared,
                         "{} and {} both returned zxid {}",
                         describe_call(call),
                         describe_call(other),
@@ -82,7 +82,7 @@ fn check_one_txn_per_update(evidence: &Evidence<'_>, finding: &mut Finding) {
                 let (detected_at, at) = (evidence.seen(txn.zxid), history.time(call.done));
                 finding.fail_detected_at(detected_at, at, &[call.done], || {
                     diagnosis!(
-                        "applied-twice",
+                        AppliedTwice,
                         "{} was applied twice, as transactions {} and {}",
                         describe_call(call),
                         call.zxid,
@@ -94,7 +94,7 @@ fn check_one_txn_per_update(evidence: &Evidence<'_>, finding: &mut Finding) {
             TxnOrigin::Missing(UnmatchedCause::NoSimilarCall) => {
                 finding.fail(evidence.seen(txn.zxid), || {
                     let found = diagnosis!(
-                        "transaction-without-request",
+                        TransactionWithoutRequest,
                         "transaction {} of session {} matches no client request: {}",
                         txn.zxid,
                         txn.session,
@@ -125,7 +125,7 @@ fn report_wrong_response(evidence: &Evidence<'_>, wrong: &Mismatch, finding: &mu
     finding.fail(at, || {
         let call = wrong.call.map(|call| &history.calls[call as usize]);
         let found = diagnosis!(
-            "wrong-result",
+            WrongResult,
             "transaction {} ({request_text}) resulted in {}; expected {}",
             wrong.zxid,
             wrong.observed,
@@ -179,7 +179,7 @@ fn check_real_time_order(evidence: &Evidence<'_>, finding: &mut Finding) {
                 let about = [call.invoked, other.invoked];
                 finding.fail_with_events(history.time(other.invoked), &about, || {
                     diagnosis!(
-                        "real-time-order",
+                        RealTimeOrder,
                         "{} returned before {} was invoked, but its transaction {} is ordered \
                          after {zxid}",
                         describe_call(call),

@@ -130,7 +130,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             finding.fail_with_events(history.time(at), &[at], || {
                 let client = history.events[at as usize].process.0;
                 diagnosis!(
-                    "state-went-back",
+                    StateWentBack,
                     "client {client} {action} at zxid {zxid} after it had observed {newest}"
                 )
                 .about((ProcessId(client), zxid, newest))

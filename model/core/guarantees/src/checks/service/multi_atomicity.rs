@@ -104,7 +104,7 @@ fn find_malformed_reply(ops: &[Op], reply: &Reply) -> Option<Diagnosis> {
             _ => ("other", "no results".to_owned()),
         };
         diagnosis!(
-            "malformed-reply",
+            MalformedReply,
             "invalid response to a multi of {} operations: {parts}, {}",
             ops.len(),
             text::reply(reply)
@@ -142,7 +142,7 @@ fn find_log_mismatch(
     };
     (!is_valid).then(|| {
         let found = diagnosis!(
-            "reply-differs-from-log",
+            ReplyDiffersFromLog,
             "the log contains {} at {}",
             txn.what,
             txn.zxid
@@ -178,7 +178,7 @@ fn check_visibility(
     if newest > call.zxid {
         finding.fail_with_events(evidence.history.time(call.done), &[call.done], || {
             diagnosis!(
-                "partly-visible",
+                PartlyVisible,
                 "{} returned at zxid {}, but observed part of the later multi {newest}",
                 describe_call(call),
                 call.zxid
@@ -208,7 +208,7 @@ fn check_visibility(
     if is_older(stat, last) {
         finding.fail_with_events(evidence.history.time(call.done), &[call.done], || {
             diagnosis!(
-                "part-missing",
+                PartMissing,
                 "{} returned at zxid {}, but missed a write of the multi {last}: the node has \
                  mzxid {}",
                 describe_call(call),

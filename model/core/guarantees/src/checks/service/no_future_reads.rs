@@ -72,7 +72,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             let detected_at = history.time(invoked);
             finding.fail_detected_at(detected_at, history.time(call.done), &about, || {
                 diagnosis!(
-                    "reply-from-future",
+                    ReplyFromFuture,
                     "{} returned at zxid {}, which includes {}, but that was not invoked until {}",
                     describe_call(call),
                     call.zxid,
@@ -105,7 +105,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             let detected_at = history.time(invoked);
             finding.fail_detected_at(detected_at, event.time, &[at as At, invoked], || {
                 diagnosis!(
-                    "notification-from-future",
+                    NotificationFromFuture,
                     "client {} {what} at zxid {zxid}, which includes {}, but that was not invoked \
                      until {}",
                     event.process.0,

@@ -90,7 +90,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 let about = [write.invoked, call.done];
                 finding.fail_with_events(history.time(call.done), &about, || {
                     diagnosis!(
-                        "own-write-missing",
+                        OwnWriteMissing,
                         "{} returned at zxid {} and missed a write that its session sent before a \
                          connection loss: {}, which took effect at {written}",
                         describe_call(call),

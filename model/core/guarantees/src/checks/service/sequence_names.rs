@@ -95,7 +95,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 &[previous.call.done, node.call.done],
                 || {
                     diagnosis!(
-                        "sequence-not-increasing",
+                        SequenceNotIncreasing,
                         "{} created {} at {}, after {} was created at {}",
                         describe_call(node.call),
                         node.path,

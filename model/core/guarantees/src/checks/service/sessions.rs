@@ -140,7 +140,7 @@ fn collect_lifetimes(
         if handshakes.provisional.contains(&txn.session) {
             finding.fail(evidence.seen(txn.zxid), || {
                 diagnosis!(
-                    "read-only-session-in-log",
+                    ReadOnlySessionInLog,
                     "session {} was created by a server without a quorum, but has transaction {}",
                     txn.session,
                     txn.zxid
@@ -154,7 +154,7 @@ fn collect_lifetimes(
         {
             finding.fail(evidence.seen(txn.zxid), || {
                 diagnosis!(
-                    "timeout-differs",
+                    TimeoutDiffers,
                     "session {} was created at {} with a timeout of {timeout_ms} ms, but its \
                      client was granted {granted_ms} ms",
                     txn.session,
@@ -172,7 +172,7 @@ fn collect_lifetimes(
                 finding.fail(evidence.seen(txn.zxid), || {
                     let first = lifetime.created;
                     diagnosis!(
-                        "session-created-twice",
+                        SessionCreatedTwice,
                         "session {} was created at {first} and again at {}",
                         txn.session,
                         txn.zxid
@@ -200,7 +200,7 @@ fn collect_lifetimes(
                 };
                 finding.fail(evidence.seen(txn.zxid), || {
                     diagnosis!(
-                        "transaction-outside-session",
+                        TransactionOutsideSession,
                         "session {} has transaction {} {when}",
                         txn.session,
                         txn.zxid
@@ -260,7 +260,7 @@ fn check_responses(
             {
                 finding.fail_with_events(history.time(call.done), &[call.done], || {
                     diagnosis!(
-                        "reply-outside-session",
+                        ReplyOutsideSession,
                         "{} returned at zxid {} for session {}, which was not alive at that zxid",
                         describe_call(call),
                         call.zxid,
@@ -282,7 +282,7 @@ fn check_responses(
         {
             finding.fail_with_events(history.time(call.done), &[call.done], || {
                 diagnosis!(
-                    "ephemeral-outside-session",
+                    EphemeralOutsideSession,
                     "{} at zxid {} observed a node of session {owner}, which was not alive at \
                      that zxid",
                     describe_call(call),
@@ -329,7 +329,7 @@ fn check_notifications(
                     finding.fail_with_events(event.time, &[position], || {
                         let client = event.process.0;
                         diagnosis!(
-                            "read-only-not-announced",
+                            ReadOnlyNotAnnounced,
                             "a read-only server rejected a write, but client {client} was not \
                              notified that the server is read-only"
                         )
@@ -351,7 +351,7 @@ fn check_notifications(
                     finding.fail_with_events(event.time, &[position], || {
                         let (client, session) = (event.process.0, event.session);
                         diagnosis!(
-                            "event-after-session-end",
+                            EventAfterSessionEnd,
                             "client {client} observed zxid {zxid} in session {session}, which had \
                              ended at {end}"
                         )
@@ -380,7 +380,7 @@ fn check_notifications(
                 finding.fail_with_events(event.time, &[position], || {
                     let (client, session) = (event.process.0, event.session);
                     diagnosis!(
-                        "local-session-moved",
+                        LocalSessionMoved,
                         "session {session} is local to {home} and not in the log, but client \
                          {client} resumed it on {server}"
                     )
@@ -408,7 +408,7 @@ fn check_notifications(
             finding.fail_with_events(event.time, &[position], || {
                 let (client, session) = (event.process.0, event.session);
                 diagnosis!(
-                    "session-state-not-in-log",
+                    SessionStateNotInLog,
                     "client {client} was notified that session {session} is {reported_state}, but the log \
                      has no record of that"
                 ).about((ProcessId(client), session))

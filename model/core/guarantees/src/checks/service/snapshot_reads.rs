@@ -30,7 +30,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
         };
         finding.fail_with_events(history.time(call.done), &[call.done], || {
             diagnosis!(
-                "wrong-result",
+                WrongResult,
                 "{} at zxid {} returned {}; expected {}",
                 describe_call(call),
                 wrong.zxid,

@@ -121,7 +121,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
             finding.fail_with_events(history.time(call.done), &[earlier.done, call.done], || {
                 if is_own_response {
                     return diagnosis!(
-                        "stale-after-sync",
+                        StaleAfterSync,
                         "{} returned at zxid {}, but {} had already returned at zxid {floor}",
                         describe_call(call),
                         call.zxid,
@@ -130,7 +130,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                     .about((call, call.zxid, earlier, floor));
                 }
                 diagnosis!(
-                    "stale-after-sync",
+                    StaleAfterSync,
                     "{} returned at zxid {}, but {} had guaranteed at least {floor}",
                     describe_call(call),
                     call.zxid,

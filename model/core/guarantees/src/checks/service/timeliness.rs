@@ -61,7 +61,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
         if call.zxid < required {
             finding.fail_with_events(now, &[call.done], || {
                 diagnosis!(
-                    "stale-reply",
+                    StaleReply,
                     "{} returned at zxid {}, but a client had observed {required} at least \
                      {bound_ms} ms earlier and no fault was active since",
                     describe_call(call),

@@ -52,7 +52,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
         let call = &history.calls[*call as usize];
         finding.fail_with_events(evidence.seen(txn.zxid), &[call.invoked], || {
             diagnosis!(
-                "impossible-effect",
+                ImpossibleEffect,
                 "{} took effect at {}, but {reason}",
                 describe_call(call),
                 txn.zxid
@@ -107,14 +107,14 @@ fn check_prefixes(evidence: &Evidence<'_>, replay: &Replay<'_>, finding: &mut Fi
         finding.fail(evidence.seen(first), || {
             match find_skipped_call(history, replay, &calls, &conns) {
                 Some((skipped, executed, zxid)) => diagnosis!(
-                    "earlier-request-skipped",
+                    EarlierRequestSkipped,
                     "{} took effect at {zxid}, but the earlier {} on the same connection did not",
                     describe_call(executed),
                     describe_call(skipped)
                 )
                 .about((executed, zxid, skipped)),
                 None => diagnosis!(
-                    "no-matching-requests",
+                    NoMatchingRequests,
                     "the {} unacknowledged transactions from {first} to {last} of session {} do \
                      not match its {} requests without a response, given that each connection \
                      executes a prefix of its requests",

@@ -246,7 +246,7 @@ impl<'a> Scan<'_, 'a> {
                         others => format!(" (and {others} more)"),
                     };
                     diagnosis!(
-                        "reply-before-watches-set",
+                        ReplyBeforeWatchesSet,
                         "client {process} received a reply on a new connection before its watch on \
                      {path}{others} was restored"
                     )
@@ -384,7 +384,7 @@ impl<'a> Scan<'_, 'a> {
             let about = self.evidence_positions(watch.set_at, Some(due));
             self.finding.fail_with_events(at, &about, || {
                 diagnosis!(
-                    "event-late",
+                    EventLate,
                     "client {} received {what} at zxid {zxid} before the event for transaction \
                      {due} on {}, which its watch from {} requires",
                     process.0,
@@ -424,7 +424,7 @@ impl<'a> Scan<'_, 'a> {
             let about = self.evidence_positions(set_at, Some(due.zxid));
             self.finding.fail_with_events(end, &about, || {
                 diagnosis!(
-                    "event-lost",
+                    EventLost,
                     "client {} never received the watch event for transaction {} on {}",
                     process.0,
                     due.zxid,
@@ -607,7 +607,7 @@ impl<'a> Scan<'_, 'a> {
                     format!("at zxid {zxid}")
                 });
                 diagnosis!(
-                    "unexpected-event",
+                    UnexpectedEvent,
                     "client {} received {} for {} {zxid_text}, but {reason}",
                     history_event.process.0,
                     watch_event.kind,

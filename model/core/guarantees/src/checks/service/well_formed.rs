@@ -34,7 +34,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
         if pair[1] < pair[0] {
             finding.fail(pair[1], || {
                 diagnosis!(
-                    "time-went-back",
+                    TimeWentBack,
                     "an event at {} follows an event at {}",
                     pair[1],
                     pair[0]
@@ -67,7 +67,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                         finding.fail(event.time, || {
                             let client = event.process.0;
                             diagnosis!(
-                                "connections-out-of-order",
+                                ConnectionsOutOfOrder,
                                 "client {client} opened connection {conn} after connection {last}"
                             )
                             .about(ProcessId(client))
@@ -92,7 +92,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
                 let client = history.events[at as usize].process.0;
                 let state = if open { "open" } else { "closed" };
                 diagnosis!(
-                    "wrong-connection",
+                    WrongConnection,
                     "client {client} received a message on connection {used_conn}, but its latest \
                      connection is {last}, which is {state}"
                 )

@@ -2,12 +2,12 @@
 //! Each candidate result is tested by running the linearizability search on a modified history.
 
 use super::Violation;
-use serde_json::Value;
 use crate::intake::CallInput;
 use crate::intake::bind::{Object, bind};
 use crate::intake::calls::{CallOutcome, Calls, RawCall};
 use crate::intake::decision::is_legal;
 use crate::linear::{Effort, NEVER};
+use serde_json::Value;
 
 /// The search effort for one candidate.
 const CANDIDATE_EFFORT: Effort = Effort(200_000);

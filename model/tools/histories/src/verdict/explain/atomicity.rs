@@ -3,10 +3,10 @@
 
 use super::transactions::{external_reads, location_suffix, micro_operations};
 use super::{Explanation, PATTERN_SEARCH_CALLS_MAX, Violation, caller, format_value, is_before};
-use serde_json::Value;
 use crate::intake::CallInput;
 use crate::intake::calls::CallOutcome;
 use crate::intake::calls::steps::Kind;
+use serde_json::Value;
 
 /// A call that certainly read or wrote `value` in `register`.
 struct Observation<'a> {

@@ -2,13 +2,13 @@
 //! returned. Those values are sums of an earlier known value and the updates since then.
 
 use super::{Explanation, Violation, caller, is_before, join_with_or};
-use serde_json::Value;
-use std::collections::BTreeSet;
-use zabsim_collections::CompactSort;
 use crate::intake::CallInput;
 use crate::intake::bind::Object;
 use crate::intake::calls::CallOutcome;
 use crate::intake::json::integer;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use zabsim_collections::CompactSort;
 
 /// The maximum number of possible values to list. If there are more, only the values nearest to the
 /// actual result are named.

@@ -6,15 +6,15 @@
 
 use super::counter_sums::{Changes, KnownValue};
 use super::{Explanation, Violation, caller, format_value, is_before};
-use serde_json::{Map, Value};
-use std::collections::BTreeSet;
-use zabsim_collections::CompactSort;
 use crate::intake::bind::Object;
 use crate::intake::calls::CallOutcome;
 use crate::intake::json::integer;
 use crate::intake::{CallInput, name};
 use crate::linear::models::{Bank, BankAction};
 use crate::linear::{Call, Effort, History, NEVER, Outcome, check};
+use serde_json::{Map, Value};
+use std::collections::BTreeSet;
+use zabsim_collections::CompactSort;
 
 /// The number of earlier reads that a bank read is compared with.
 const EARLIER_READS_MAX: usize = 8;

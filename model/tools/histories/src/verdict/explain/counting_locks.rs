@@ -4,12 +4,12 @@
 //! whole history.
 
 use super::{Explanation, Violation, caller, format_value, is_before, times};
-use std::collections::BTreeMap;
-use zabsim_collections::CompactSort;
 use crate::intake::CallInput;
 use crate::intake::calls::CallOutcome;
 use crate::intake::locks::CountingLock;
 use crate::linear::Position;
+use std::collections::BTreeMap;
+use zabsim_collections::CompactSort;
 
 /// The maximum number of operations that an explanation lists.
 const SHOWN_MAX: usize = 12;

@@ -14,12 +14,12 @@ use super::transactions::{
     EDGES_MAX, ExternalRead, external_reads, list, location_suffix, micro_operations,
 };
 use super::{Explanation, Violation, caller, format_value, is_before};
-use serde_json::Value;
-use std::collections::{BTreeMap, VecDeque};
-use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use crate::intake::calls::CallOutcome;
 use crate::intake::calls::steps::{Kind, is_step_list};
 use crate::intake::{CallInput, name};
+use serde_json::Value;
+use std::collections::{BTreeMap, VecDeque};
+use zabsim_collections::{CompactSort, Lookup, LookupSet};
 
 /// A bit set of the transactions in the graph.
 type TransactionSet = u128;

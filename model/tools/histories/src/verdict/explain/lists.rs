@@ -2,9 +2,9 @@
 //! as a list of the appended pieces.
 
 use super::{caller, is_before, times};
-use std::collections::BTreeSet;
 use crate::intake::CallInput;
 use crate::intake::calls::CallOutcome;
+use std::collections::BTreeSet;
 
 /// The result of reading a list.
 pub(super) struct ListRead<'a> {

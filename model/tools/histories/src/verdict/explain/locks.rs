@@ -5,10 +5,10 @@
 //! explanation returns `None` if its pattern does not match.
 
 use super::{Explanation, PATTERN_SEARCH_CALLS_MAX, Violation, caller, is_before, times};
-use zabsim_collections::CompactSort;
 use crate::intake::CallInput;
 use crate::intake::calls::CallOutcome;
 use crate::linear::Position;
+use zabsim_collections::CompactSort;
 
 /// Every pair of calls, with the one that is earlier in the list first.
 fn pairs_of<'c, 'a>(

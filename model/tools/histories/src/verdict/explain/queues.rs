@@ -8,12 +8,12 @@
 use super::{
     Explanation, Producer, Violation, caller, format_value, is_before, join_with_or, times,
 };
-use serde_json::Value;
-use zabsim_collections::CompactSort;
 use crate::intake::CallInput;
 use crate::intake::bind::Object;
 use crate::intake::calls::CallOutcome;
 use crate::linear::Position;
+use serde_json::Value;
+use zabsim_collections::CompactSort;
 
 /// The calls that put an element into a queue.
 const ENQUEUE: Producer = Producer {

@@ -11,12 +11,12 @@ use super::{
     Explanation, PATTERN_SEARCH_CALLS_MAX, Producer, Violation, caller, format_value, is_before,
     times,
 };
-use serde_json::Value;
-use std::cell::LazyCell;
-use zabsim_collections::CompactSort;
 use crate::intake::calls::CallOutcome;
 use crate::intake::{CallInput, brief};
 use crate::linear::Position;
+use serde_json::Value;
+use std::cell::LazyCell;
+use zabsim_collections::CompactSort;
 
 /// A change of the register's value that the core's calls observed, but that none of them made.
 struct Change<'v> {

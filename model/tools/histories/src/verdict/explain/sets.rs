@@ -5,8 +5,8 @@
 //! explanation returns `None` if its pattern does not match.
 
 use super::{Explanation, Producer, Violation, caller, format_value, is_before};
-use serde_json::Value;
 use crate::intake::CallInput;
+use serde_json::Value;
 
 impl<'a> Violation<'a> {
     /// Tries each explanation for a set, simplest first.

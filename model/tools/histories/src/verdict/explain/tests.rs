@@ -1,6 +1,5 @@
 //! Tests the explanation of each kind of linearizability violation with a minimal history.
 
-use crate::verdict::{Verdict, decide, decide_lock};
 use crate::intake::bind::{Object, bind};
 use crate::intake::calls::Calls;
 use crate::intake::doubtful_initial_values;
@@ -8,6 +7,7 @@ use crate::intake::entries::Entries;
 use crate::intake::locks::{CountingLock, bind_lock};
 use crate::intake::source::Source;
 use crate::linear::Effort;
+use crate::verdict::{Verdict, decide, decide_lock};
 
 fn parse_calls(text: &str) -> Calls {
     let mut source = Source::new(text.as_bytes()).expect("the input is text");

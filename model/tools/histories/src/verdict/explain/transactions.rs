@@ -7,11 +7,11 @@
 
 use super::lists::{Anomaly, ListRead};
 use super::{Explanation, Violation, caller, format_value, is_before};
+use crate::intake::calls::steps::{Kind, Step, is_step_list};
+use crate::intake::{CallInput, aborted_steps, done, first_values, name};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use zabsim_collections::CompactSort;
-use crate::intake::calls::steps::{Kind, Step, is_step_list};
-use crate::intake::{CallInput, aborted_steps, done, first_values, name};
 
 /// The maximum number of edges in the explanation of a cycle. More are too hard to follow.
 pub(super) const EDGES_MAX: usize = 24;

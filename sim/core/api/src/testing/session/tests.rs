@@ -1,8 +1,8 @@
 use super::*;
 use crate::testing::closure::Closure;
 use crate::testing::{Setup, SetupInternals, Sim, ensemble};
-use std::cell::Cell;
 use std::panic::AssertUnwindSafe;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::time::Duration;
 use zabsim_driver::cargo::{Record, Request, SCRIPT_FILE, Task};
 use zabsim_engine::environment::panics;
@@ -30,9 +30,9 @@ async fn expect_no_failover(sim: Sim) {
 
 #[test]
 fn a_printed_script_reproduces_the_failure_and_is_reused() {
-    let runs = Cell::new(0);
+    let runs = AtomicU32::new(0);
     let test = |sim| {
-        runs.set(runs.get() + 1);
+        runs.fetch_add(1, Relaxed);
         expect_no_failover(sim)
     };
     let message = failure(|| disturbed().check(1..=100, test));
@@ -43,10 +43,10 @@ fn a_printed_script_reproduces_the_failure_and_is_reused() {
     );
 
     // A later failure, as under proptest, is run, recorded, and tried with the same script.
-    runs.set(0);
+    runs.store(0, Relaxed);
     let seed = between(&message, "seed ", ":").parse().expect("a seed");
     assert!(failure(|| disturbed().check([seed], test)).contains(script));
-    assert_eq!(runs.get(), 3);
+    assert_eq!(runs.load(Relaxed), 3);
 
     let saved = Path::new(between(&message, "zabsim explain ", "\n"));
     let record = store::read_record(&saved.join(SCRIPT_FILE)).expect("a record");

@@ -71,18 +71,22 @@ fn partition(one: Target, others: Vec<Target>) -> Action {
 /// The effects of a power loss on unsynced writes, of which an aim's `variant` selects one.
 const POWER_LOSSES: [Unsynced; 3] = [Unsynced::Lost, Unsynced::Drawn, Unsynced::Torn];
 
-/// Returns the kind in the label of an aimed fault, or `None` for any other fault.
-pub(crate) fn aimed_kind(fault: &Fault) -> Option<&'static str> {
-    let named = kind_in_label(&fault.label).filter(|_| fault.generated)?;
-    let mut names = AIMED_KINDS.iter().map(|kind| kind.name);
-    names.find(|name| *name == named)
+/// Returns the kind of aimed fault with this name, if there is one.
+pub(crate) fn aimed_kind(name: &str) -> Option<&'static str> {
+    AIMED_KINDS
+        .iter()
+        .map(|kind| kind.name)
+        .find(|known| *known == name)
 }
 
 impl Fault {
-    /// Restores the fields of an aimed fault's action that have no scenario key, from its label.
+    /// Restores the aim, and the fields of the action that have no scenario key, from the label.
     /// Every reader of stored faults must call this, after it has set `generated`.
     pub fn restore_aim(&mut self) {
-        let kind = aimed_kind(self);
+        let kind = kind_in_label(&self.label)
+            .filter(|_| self.generated)
+            .and_then(aimed_kind);
+        self.aim = kind;
         match &mut self.action {
             Action::RollingRestart { waits, .. } => *waits = kind == Some("server-restarts"),
             Action::Preempt { is_optional, .. } => *is_optional = kind.is_some(),
@@ -124,6 +128,7 @@ impl Aim {
             lasts_us: action.lasts().then_some(lasts_us),
             action,
             generated: true,
+            aim: aimed_kind(&self.kind),
         };
         let lasts_us = match &*self.kind {
             "lose-reply" => PROCESSING_US,

@@ -31,6 +31,8 @@ pub(super) struct Generator<'a> {
     pub(super) burst: FaultBurst,
     /// The label of the fault's first step. Later steps append a suffix to it.
     pub(super) label: String,
+    /// The kind of aimed fault that has the template's name, if any.
+    pub(super) aim: Option<&'static str>,
     /// The faults that all templates have generated so far.
     pub(super) out: &'a mut Vec<GeneratedFault>,
 }
@@ -188,6 +190,7 @@ impl Generator<'_> {
             action,
             lasts_us,
             generated: true,
+            aim: self.aim,
         };
         self.out.push(GeneratedFault {
             sort_time_us,

@@ -70,17 +70,14 @@ impl Clients {
         if let Some(message) = panic {
             let id = process.id.0;
             control.halt_at_panic(
-                diagnosis!(
-                    "client-panicked",
-                    "the program of c{id} panicked: {message}"
-                )
-                .with_error(&message),
+                diagnosis!(ClientPanicked, "the program of c{id} panicked: {message}")
+                    .with_error(&message),
             );
         }
         let process = &self[client];
         if process.program.as_ref().is_some_and(Outcome::is_livelocked) {
             control.halt_at_livelock(diagnosis!(
-                "client-spins",
+                ClientSpins,
                 "virtual time cannot advance at {}: the program of c{} keeps waking itself and \
                  never waits",
                 now,
@@ -576,7 +573,7 @@ impl Simulator {
             rounds += 1;
             if rounds > ROUNDS_MAX {
                 self.control.halt_at_livelock(diagnosis!(
-                    "clients-spin",
+                    ClientsSpin,
                     "virtual time cannot advance at {}: client programs were polled {ROUNDS_MAX} \
                      times without waiting, so one of them is retrying without a delay",
                     self.now
@@ -589,7 +586,7 @@ impl Simulator {
                 && let Some(message) = self.clients.executor.panic()
             {
                 self.control.halt_at_panic(
-                    diagnosis!("task-panicked", "a madsim task panicked: {message}")
+                    diagnosis!(TaskPanicked, "a madsim task panicked: {message}")
                         .with_error(message),
                 );
             }

@@ -110,12 +110,12 @@ impl Clients {
             let who = (task.process).map_or("the test", |index| self.programs[index].name());
             if let Some(message) = task.outcome.take_panic() {
                 control.halt_at_panic(
-                    diagnosis!("test-panicked", "{who} panicked: {message}").with_error(&message),
+                    diagnosis!(TestPanicked, "{who} panicked: {message}").with_error(&message),
                 );
             }
             if task.outcome.is_livelocked() {
                 control.halt_at_livelock(diagnosis!(
-                    "test-spins",
+                    TestSpins,
                     "virtual time cannot advance at {}: {who} keeps waking itself and never waits",
                     now
                 ));
@@ -210,7 +210,7 @@ impl Clients {
 impl ClientContext<'_> {
     /// Halts the run as a failed assertion does.
     pub(super) fn fail_test(&mut self, message: &str) {
-        (self.control).halt_at_panic(diagnosis!("test-panicked", "{message}").with_error(message));
+        (self.control).halt_at_panic(diagnosis!(TestPanicked, "{message}").with_error(message));
     }
 
     /// Creates a client for the test's body, or for the process with this index.

@@ -290,6 +290,7 @@ impl Injector<'_> {
             action,
             lasts_us,
             generated: false,
+            aim: None,
         };
         let index = self.faults.nemesis.add(fault.clone(), self.seed);
         self.plan.faults.push(fault);

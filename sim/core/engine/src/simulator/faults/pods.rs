@@ -305,7 +305,7 @@ impl Injector<'_> {
             "a rollout"
         };
         let found = diagnosis!(
-            "voluntary-quorum-loss",
+            VoluntaryQuorumLoss,
             "{actor} took the quorum away, because it left {names} out at the same time\nhint: {hint}"
         );
         self.orders.push(Order::FailDeployment(Box::new(

@@ -78,6 +78,7 @@ fn inject_twice(action: &Action, times: [(u64, u64); 2]) -> Simulator {
             action: action.clone(),
             lasts_us: Some((until - from) * SEC / 10),
             generated: false,
+            aim: None,
         });
     }
     let mut simulator = Simulator::new(
@@ -210,6 +211,7 @@ fn a_long_list_of_all_clients_is_shown_as_a_count() {
             action: Action::ClientCrash { clients },
             lasts_us: None,
             generated: false,
+            aim: None,
         });
         let executor = Box::new(Bare::default());
         let mut simulator = Simulator::new(plan, 1, Box::new(EchoSoftware), executor, false);

@@ -43,7 +43,7 @@ impl Recorder {
     pub(crate) fn history_limit_violation(&self) -> Option<Finding> {
         let at = self.history_size.limit_reached_at?;
         let found = diagnosis!(
-            "history-limit",
+            HistoryLimit,
             "the history reached its limit of {} MiB, so the run ended early; no check failed \
              until then. Run more seeds with a shorter duration, or raise {HISTORY_LIMIT_VARIABLE}",
             self.history_size.limit_mib

@@ -331,7 +331,7 @@ impl Simulator {
                 self.net.notify(&mut self.queue, now, datagram);
                 if self.net.has_election_storm() {
                     self.control.halt_at_livelock(diagnosis!(
-                        "election-storm",
+                        ElectionStorm,
                         "election messages multiply without bound at {now}"
                     ));
                 }

@@ -116,7 +116,7 @@ impl<'a> Examination<'a> {
     pub(super) fn named_hosts(&self, finding: &Finding) -> Vec<usize> {
         let cause = &finding.diagnosis.cause;
         let shown = cause.presentation().hosts;
-        let names = cause.context.get("process").into_iter().chain(&shown);
+        let names = cause.process.as_ref().into_iter().chain(&shown);
         let named = Vec::from_iter(names.filter_map(|name| self.host_named(name)));
         if !named.is_empty() {
             return named;

@@ -29,8 +29,8 @@ const REASON_SEPARATOR: &str = " … ";
 impl Examination<'_> {
     pub(super) fn exit(&self, finding: &Finding) -> Option<Behavior> {
         let cause = &finding.diagnosis.cause;
-        let (host, at) = (self.host_named(cause.context.get("process")?)?, finding.at);
-        let (reason, program) = (cause.context.get("reason")?, self.program(host));
+        let (host, at) = (self.host_named(cause.process.as_ref()?)?, finding.at);
+        let (reason, program) = (cause.reason.as_ref()?, self.program(host));
         let end = time_of(finding);
         if let Some(behavior) = self.crash(host, at) {
             return Some(behavior);

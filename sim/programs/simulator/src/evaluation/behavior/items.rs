@@ -13,7 +13,7 @@ use zabsim_types::{Op, Time};
 const STEPS_MAX: usize = 2;
 
 fn item_of(finding: &Finding) -> Option<&str> {
-    Some(finding.diagnosis.cause.context.get("item")?)
+    Some(finding.diagnosis.cause.item.as_ref()?)
 }
 
 impl<'a> Examination<'a> {
@@ -91,7 +91,7 @@ impl<'a> Examination<'a> {
 
     pub(super) fn lost_item(&self, finding: &Finding) -> Option<Behavior> {
         let (item, submitter) = (item_of(finding)?, *self.named_hosts(finding).first()?);
-        let submitted = finding.diagnosis.cause.last_progress()?;
+        let submitted = finding.diagnosis.cause.progress_at?;
         let Some(path) = self.node_of(item) else {
             return Some(self.unstored_item(finding, item, submitter, submitted));
         };

@@ -21,6 +21,7 @@ use examination::time_of;
 use stable_text::stable_line;
 use zabsim_engine::spec::Signal;
 use zabsim_types::behavior::Behavior;
+use zabsim_types::cause::Code;
 use zabsim_types::run::{CheckKind, Finding};
 use zabsim_types::symptom::essential;
 
@@ -48,31 +49,35 @@ enum Kind {
 
 impl Kind {
     fn of(finding: &Finding) -> Kind {
-        match (&*finding.diagnosis.cause.code, Signal::of(&finding.check)) {
+        match (&finding.diagnosis.cause.code, Signal::of(&finding.check)) {
             (
-                "overlapping-claims"
-                | "too-many-holders"
-                | "shared-and-exclusive"
-                | "token-not-increasing",
+                Code::OverlappingClaims
+                | Code::TooManyHolders
+                | Code::SharedAndExclusive
+                | Code::TokenNotIncreasing,
                 _,
             ) => Kind::Overlap,
-            ("exited" | "killed" | "restarted" | "not-running", _) => Kind::Exit,
-            ("forbidden-line", _) => Kind::Line,
-            ("never-processed", _) => Kind::LostItem,
-            ("processed-twice", _) => Kind::RepeatedItem,
-            ("vacant", _) | (_, Some(Signal::Holder)) => Kind::Vacancy,
-            ("too-many-children", _) => Kind::SurplusNode,
-            ("missing-znode" | "too-few-children", _) | (_, Some(Signal::Ephemeral)) => {
+            (Code::Exited | Code::Killed | Code::Restarted | Code::NotRunning, _) => Kind::Exit,
+            (Code::ForbiddenLine, _) => Kind::Line,
+            (Code::NeverProcessed, _) => Kind::LostItem,
+            (Code::ProcessedTwice, _) => Kind::RepeatedItem,
+            (Code::Vacant, _) | (_, Some(Signal::Holder)) => Kind::Vacancy,
+            (Code::TooManyChildren, _) => Kind::SurplusNode,
+            (Code::MissingZnode | Code::TooFewChildren, _) | (_, Some(Signal::Ephemeral)) => {
                 Kind::LostNode
             }
-            ("no-view" | "stale-view", _) | (_, Some(Signal::Watch)) => Kind::LostWatch,
+            (Code::NoView | Code::StaleView, _) | (_, Some(Signal::Watch)) => Kind::LostWatch,
             (
-                "no-progress" | "missing-line" | "not-finished" | "never-ready" | "deadlock"
-                | "unhealthy",
+                Code::NoProgress
+                | Code::MissingLine
+                | Code::NotFinished
+                | Code::NeverReady
+                | Code::Deadlock
+                | Code::Unhealthy,
                 _,
             )
             | (_, Some(_)) => Kind::Stall,
-            ("misuse" | "hung" | "not-runnable", _) => Kind::Specific,
+            (Code::Misuse | Code::Hung | Code::NotRunnable, _) => Kind::Specific,
             _ if matches!(
                 finding.check.kind,
                 CheckKind::Assertions | CheckKind::Sanitizers

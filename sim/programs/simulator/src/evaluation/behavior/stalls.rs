@@ -79,7 +79,7 @@ impl Examination<'_> {
     fn suspects(&self, finding: &Finding, kind: Kind) -> Suspects {
         let cause = &finding.diagnosis.cause;
         let mut hosts = self.named_hosts(finding);
-        let mut onset = cause.last_progress().unwrap_or(Time::ZERO);
+        let mut onset = cause.progress_at.unwrap_or(Time::ZERO);
         let path = cause.presentation().paths.into_iter().next();
         let lost_state = match kind {
             Kind::Vacancy => self.vacancy(finding, &mut hosts, &mut onset),

@@ -33,7 +33,7 @@ fn run(run: &Run<'_>) -> Results {
     let Some(period) = inputs.and_then(|inputs| fault_free_period(programs, held, inputs)) else {
         let what = quoted(&first.what);
         let found = diagnosis!(
-            "not-evaluated",
+            NotEvaluated,
             "the holder of {what} was not evaluated: the run ended early"
         );
         let found = found.with("key", "held");

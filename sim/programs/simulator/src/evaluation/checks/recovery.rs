@@ -8,6 +8,7 @@ use zabsim_engine::spec::{
     Hint, HintLevel, Inference, InferredProperty, Loss, Omission, Signal, reference,
 };
 use zabsim_types::Time;
+use zabsim_types::cause::Code;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::facts::ClaimName;
 use zabsim_types::run::{CheckReport, Class, Finding};
@@ -154,16 +155,16 @@ pub(crate) fn finding_of(
     let (program, subject) = (property.programs.join(","), &property.subject);
     let diagnosis = match property.signal {
         // These are the fingerprints of the released hints.
-        Signal::Ephemeral | Signal::Watch => (Diagnosis::new("misuse", message))
+        Signal::Ephemeral | Signal::Watch => (Diagnosis::new(Code::Misuse, message))
             .with("path", subject)
             .about_path(subject.trim_end_matches("/*")),
-        Signal::Holder => (Diagnosis::new("not-recovered", message))
+        Signal::Holder => (Diagnosis::new(Code::NotRecovered, message))
             .with("subject", subject)
             .about(ClaimName(subject)),
-        _ => Diagnosis::new("not-recovered", message).with("subject", subject),
+        _ => Diagnosis::new(Code::NotRecovered, message).with("subject", subject),
     };
     let progress = loss.since.unwrap_or(loss.due);
-    let diagnosis = diagnosis.with_context("progress-us", progress.0);
+    let diagnosis = diagnosis.with_progress(progress);
     let hosts = loss.hosts.iter();
     let diagnosis = hosts.fold(diagnosis.with("program", program), |found, host| {
         found.about_host(host)

@@ -69,13 +69,12 @@ impl Failure<'_> {
         let Failure {
             name, how, reason, ..
         } = self;
-        let mut found = diagnosis!("restarted", "{name} failed with {how} and was restarted")
+        let mut found = diagnosis!(Restarted, "{name} failed with {how} and was restarted")
             .with("program", self.program)
             .with("end", how)
             .with("error", &self.error);
-        let context = &mut found.cause.context;
-        context.insert("process".into(), name.clone());
-        context.insert("reason".into(), reason.clone().unwrap_or_default());
+        found.cause.process = Some(name.clone());
+        found.cause.reason = Some(reason.clone().unwrap_or_default());
         let reason = reason.as_deref();
         let bug = (self.bug()).filter(|bug| reason.is_none_or(|it| !it.contains(bug)));
         let named = bug.or(reason);

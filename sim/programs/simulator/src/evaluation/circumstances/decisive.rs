@@ -55,7 +55,7 @@ pub(super) fn hidden_exception(
     events: &Events,
     (at, cause): (Time, &Cause),
 ) -> Option<Circumstances> {
-    let (process, error) = (cause.context.get("process")?, cause.fields.get("error")?);
+    let (process, error) = (cause.process.as_ref()?, cause.fields.get("error")?);
     if mentions_exception(error) {
         return None;
     }

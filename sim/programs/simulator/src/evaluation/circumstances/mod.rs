@@ -16,17 +16,18 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use zabsim_engine::run::RunOutcome;
 use zabsim_types::cause::Cause;
+use zabsim_types::cause::Code;
 use zabsim_types::circumstances::{Circumstances, NO_FAULT, circumstance_hash};
 use zabsim_types::facts::facts_of;
 use zabsim_types::run::{CheckId, CheckKind, RunReport};
 use zabsim_types::{ErrorCode, HistoryEvent, HistoryKind, OpKind, Time};
 
 /// The codes of the violations that begin as soon as a second holder appears.
-const CONFLICTS: [&str; 4] = [
-    "overlapping-claims",
-    "too-many-holders",
-    "shared-and-exclusive",
-    "token-not-increasing",
+const CONFLICTS: [Code; 4] = [
+    Code::OverlappingClaims,
+    Code::TooManyHolders,
+    Code::SharedAndExclusive,
+    Code::TokenNotIncreasing,
 ];
 
 /// The time before a conflict of holders in which an event is one of its circumstances, in
@@ -127,7 +128,7 @@ impl RunCircumstances {
         }
         // A report keeps only the millisecond.
         let at = Time::from_ms(at.as_ms()).plus(999);
-        let is_conflict = CONFLICTS.contains(&&*cause.code);
+        let is_conflict = CONFLICTS.contains(&cause.code);
         let decisive = match is_conflict {
             true => decisive::late_release(&self.events, &self.claims, (at, cause)),
             false => decisive::hidden_exception(&self.events, (at, cause)),
@@ -135,7 +136,7 @@ impl RunCircumstances {
         if let Some(decisive) = decisive {
             return decisive;
         }
-        let is_reported = ["forbidden-line", "processed-twice"].contains(&&*cause.code)
+        let is_reported = [Code::ForbiddenLine, Code::ProcessedTwice].contains(&cause.code)
             || matches!(check.kind, CheckKind::Assertions | CheckKind::Sanitizers)
             || cause.fields.contains_key("error");
         let lookback_us = match (is_conflict, is_reported) {
@@ -205,7 +206,7 @@ impl RunCircumstances {
         let program = (cause.fields.get("program").map(String::as_str)).or(check.subject());
         let holders = (own.hosts.is_empty() && program.is_none()).then(|| &facts_of(cause).hosts);
         let named = own.hosts.iter().chain(holders.into_iter().flatten());
-        let named = Vec::from_iter(named.chain(cause.context.get("process")));
+        let named = Vec::from_iter(named.chain(cause.process.as_ref()));
         let is_named = |host: usize| {
             let host = &self.events.hosts[host];
             match named.is_empty() {
@@ -220,7 +221,7 @@ impl RunCircumstances {
         };
         let paths = Vec::from_iter(own.paths.iter().map(|it| path_shape(it)));
         // A failure that has an onset is rarely due to a fault that the host had long survived.
-        let onset = cause.last_progress().or(lookback_us.map(|_| at));
+        let onset = cause.progress_at.or(lookback_us.map(|_| at));
         let onset = onset.filter(|_| cause.submission().is_none());
         let own_faults = self.events.iter().filter(|event| {
             event.host.is_some_and(is_named) && event.kind < Kind::Fault && event.first() <= at

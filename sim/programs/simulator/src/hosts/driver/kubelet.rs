@@ -136,17 +136,17 @@ impl Driver<'_> {
         let output = quoted(output);
         let found = match (is_healthy, is_ensemble && !serves) {
             (true, _) => Some(diagnosis!(
-                "probe-fails-healthy-server",
+                ProbeFailsHealthyServer,
                 "the {probe} probe of {pod} restarts it while it serves clients, and prints {output}\n\
                  hint: let that probe succeed on every running server"
             )),
             (false, true) if fails_when_serving => Some(diagnosis!(
-                "probe-fails-healthy-server",
+                ProbeFailsHealthyServer,
                 "the {probe} probe of {pod} restarts it, and also fails on a serving server with \
                  {output}\nhint: let that probe succeed on every running server"
             )),
             (false, true) => Some(diagnosis!(
-                "probe-restart",
+                ProbeRestart,
                 "the {probe} probe of {pod} restarts it while it waits for a quorum, which prolongs \
                  the outage\nhint: let that probe test only the process, as `ruok` does"
             )),
@@ -185,7 +185,7 @@ impl Driver<'_> {
             });
             let names = Vec::from_iter(names).join(", ");
             self.simulator.report_pod_violation(diagnosis!(
-                "standalone-replicas",
+                StandaloneReplicas,
                 "the replicas {names} are standalone servers without a member list, so each has its \
                  own data\nhint: give them `server.N` lines, or run one replica"
             ));
@@ -211,7 +211,7 @@ impl Driver<'_> {
                     .pod_name(self.simulator.hosts.as_deref(), server),
             );
             self.simulator.report_pod_violation(diagnosis!(
-                "split-brain",
+                SplitBrain,
                 "{first} and {second} both lead epoch {}\nhint: two lists of members can have \
                  disjoint quorums; change the members with `reconfig`",
                 epoch.0
@@ -261,7 +261,7 @@ impl Driver<'_> {
                 .servers
                 .pod_name(self.simulator.hosts.as_deref(), server);
             let found = diagnosis!(
-                "log-not-persistent",
+                LogNotPersistent,
                 "{pod} restarts without its transaction log, which was on {place}\n\
                  hint: mount a claim from `volumeClaimTemplates` at dataDir and dataLogDir"
             );
@@ -291,7 +291,7 @@ impl Driver<'_> {
             hosts.describe_unready_pod(server)?,
         );
         Some(diagnosis!(
-            "pod-not-ready",
+            PodNotReady,
             "{pod} does not become ready: {reason}"
         ))
     }

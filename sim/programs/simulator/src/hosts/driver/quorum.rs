@@ -157,7 +157,7 @@ impl Driver<'_> {
                 let id = self.simulator.servers[server].id;
                 self.simulator.control.halt_at_panic(
                     diagnosis!(
-                        "unreadable-proposal",
+                        UnreadableProposal,
                         "{id} proposes a transaction that cannot be read: {error}"
                     )
                     .with_error(&error),
@@ -198,7 +198,7 @@ impl Driver<'_> {
                 }
             }
             Some(Err(error)) => {
-                let failure = diagnosis!("unreadable-log", "the log of s1 cannot be read: {error}")
+                let failure = diagnosis!(UnreadableLog, "the log of s1 cannot be read: {error}")
                     .with_error(&error);
                 self.simulator.control.halt_at_panic(failure);
             }

@@ -114,7 +114,7 @@ impl Driver<'_> {
         });
         if let Err(error) = started {
             let id = self.simulator.servers[server].id;
-            let failure = diagnosis!("server-not-started", "{id} cannot be started: {error}");
+            let failure = diagnosis!(ServerNotStarted, "{id} cannot be started: {error}");
             self.simulator
                 .control
                 .halt_at_panic(failure.with_error(&error));
@@ -293,7 +293,7 @@ impl Driver<'_> {
                 Ok(None) => return,
                 Err(error) => {
                     let failure = diagnosis!(
-                        "invalid-client-frame",
+                        InvalidClientFrame,
                         "{id} sent an invalid frame to a client: {error}"
                     );
                     self.simulator

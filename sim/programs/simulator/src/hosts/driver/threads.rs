@@ -78,7 +78,7 @@ impl Driver<'_> {
                         .observe_deadlock(now, threads, *is_cycle);
                 } else if *is_cycle {
                     let id = self.simulator.servers[host].id;
-                    let failure = diagnosis!("server-deadlock", "{id} is deadlocked: {threads}");
+                    let failure = diagnosis!(ServerDeadlock, "{id} is deadlocked: {threads}");
                     self.simulator.control.halt_at_panic(failure);
                 }
             }

@@ -91,7 +91,7 @@ impl Observer {
         let kept = self.log.end_as_of(committed.epoch(), history);
         if kept < committed && self.lost.is_none() {
             let found = diagnosis!(
-                "leader-lacks-committed",
+                LeaderLacksCommitted,
                 "{id} leads epoch {epoch} with a history up to {kept}, although {committed} \
                  was committed"
             )

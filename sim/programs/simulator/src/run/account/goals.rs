@@ -12,6 +12,7 @@ use zabsim_engine::environment::external::RecordedInputs;
 use zabsim_engine::spec::Plan;
 use zabsim_types::HistoryEvent;
 use zabsim_types::cause::Cause;
+use zabsim_types::cause::Code;
 use zabsim_types::run::RunReport;
 
 /// The parts of a test that determine its goals.
@@ -72,7 +73,7 @@ impl TestSetup<'_> {
             if patterns.insert((&claim.from, &claim.what))
                 && let Some(problem) = Unclaimed::new([claim]).complaint()
             {
-                let cause = Cause::new("pattern-never-matched")
+                let cause = Cause::new(Code::PatternNeverMatched)
                     .with("from", &claim.from)
                     .with("claim", claim.what.as_deref().unwrap_or_default());
                 let kind = match options.framework {
@@ -83,7 +84,7 @@ impl TestSetup<'_> {
             }
         }
         for check in property_checks(self.programs) {
-            let cause = Cause::new("nothing-examined").with("property", check.name());
+            let cause = Cause::new(Code::NothingExamined).with("property", check.name());
             let problem = check.complaint();
             add(Kind::Property(check), cause, problem);
         }
@@ -116,7 +117,7 @@ impl TestSetup<'_> {
         if self.has_servers && !has_other_test && !self.programs.iter().any(has_target) {
             add(
                 Kind::Progress,
-                "no-progress",
+                Code::NoProgress,
                 "no host connected, made a claim or finished, so nothing was tested",
                 "use the connection string that zabsim provides, or test without servers",
             );
@@ -124,7 +125,7 @@ impl TestSetup<'_> {
         if self.has_servers {
             add(
                 Kind::Connection,
-                "no-connection",
+                Code::NoConnection,
                 "no program connected to ZooKeeper or to another host",
                 "use the connection string that zabsim provides, or test without servers",
             );
@@ -133,7 +134,7 @@ impl TestSetup<'_> {
         if !has_property {
             add(
                 Kind::Released,
-                "no-property",
+                Code::NoProperty,
                 "no property of the programs was checked, only that they did not crash",
                 "add a claim or an expectation (docs/guides/properties.md), or make them jobs",
             );
@@ -141,7 +142,7 @@ impl TestSetup<'_> {
         if !self.is_calm {
             add(
                 Kind::Fault,
-                "no-fault",
+                Code::NoFault,
                 "no fault was injected while the tested programs were running",
                 "keep them running longer, add faults, or choose the fault profile \"calm\"",
             );
@@ -153,7 +154,7 @@ impl TestSetup<'_> {
                     true => Kind::SafetyProperty,
                     false => Kind::AnyProperty,
                 },
-                "no-property",
+                Code::NoProperty,
                 "no safety property was checked, only that the programs did not crash or stay broken",
                 "add a claim, a history or a check command (docs/guides/properties.md)",
             );

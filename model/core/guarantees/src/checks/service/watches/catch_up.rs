@@ -96,7 +96,7 @@ impl<'a> Scan<'_, 'a> {
         self.finding
             .fail_with_events(history_event.time, &about, || {
                 diagnosis!(
-                    "wrong-event-on-set-watches",
+                    WrongEventOnSetWatches,
                     "client {} received {kind} for {} when it restored its watches at \
                          {server_zxid} relative to {relative_zxid}; expected {}",
                     history_event.process.0,
@@ -143,7 +143,7 @@ impl<'a> Scan<'_, 'a> {
             self.finding
                 .fail_with_events(history_event.time, &about, || {
                     diagnosis!(
-                        "event-lost-on-reconnect",
+                        EventLostOnReconnect,
                         "client {} restored its watches relative to {relative_zxid}, but never \
                          received the watch event for transaction {} on {}",
                         history_event.process.0,
@@ -164,7 +164,7 @@ impl<'a> Scan<'_, 'a> {
             self.finding
                 .fail_with_events(history_event.time, &about, || {
                     diagnosis!(
-                        "event-missing-on-set-watches",
+                        EventMissingOnSetWatches,
                         "client {} restored its watches at {server_zxid} relative to \
                          {relative_zxid}, but did not receive {kind} for {}",
                         history_event.process.0,

@@ -55,11 +55,11 @@ impl<'a> Scan<'_, 'a> {
             let (process, zxid) = (client.process.0, call.zxid);
             let (watcher, kind) = code_and_name(kind);
             match matching_watch {
-                None => diagnosis!("absent-watch-reported", "the server reported at {zxid} that client {process} has {kind} on {path}, \
+                None => diagnosis!(AbsentWatchReported, "the server reported at {zxid} that client {process} has {kind} on {path}, \
                      but none is set").about((zxid, ProcessId(process), path))
                 .with("watcher", watcher),
                 Some(watch) => diagnosis!(
-                    "present-watch-denied",
+                    PresentWatchDenied,
                     "the server reported at {zxid} that client {process} has no {kind} on {path}, \
                      but one has been set since {}",
                     watch.since

@@ -7,6 +7,7 @@ use crate::environment::host_event::HostEvent;
 use crate::record::trace::describe_program_event;
 use crate::simulator::clients::Clients;
 use zabsim_collections::CompactSort;
+use zabsim_types::cause::Code;
 use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
 use zabsim_types::run::{CheckKind, Class, Finding, Role, Verdict};
 use zabsim_types::{Time, normalized};
@@ -52,7 +53,7 @@ impl Exit {
         message.extend(self.reason.iter().map(|reason| format!(": {reason}")));
         let mut finding = failure(program, self.at, cause, message);
         let reason = self.reason.clone().unwrap_or_default();
-        finding.diagnosis = finding.diagnosis.with_context("reason", reason);
+        finding.diagnosis = finding.diagnosis.with_reason(reason);
         finding
     }
 }
@@ -102,10 +103,10 @@ impl Clients {
         if follows_deadlock {
             all.splice(..0, others.next());
         }
-        let process = |finding: &Finding| finding.diagnosis.cause.context.get("process").cloned();
+        let process = |finding: &Finding| finding.diagnosis.cause.process.clone();
         for (index, mut finding) in others.enumerate() {
             // Anything but a deadlock usually follows from an earlier failure.
-            let is_deadlock = finding.diagnosis.cause.code == "deadlock";
+            let is_deadlock = finding.diagnosis.cause.code == Code::Deadlock;
             let is_independent = is_deadlock && index == 0 && !follows_deadlock;
             if !all.is_empty() && !is_independent {
                 finding.role = Role::Repeat;
@@ -130,7 +131,7 @@ impl Clients {
             }
         });
         loops.map(|(program, CrashLoop { first, count, .. })| {
-            let cause = Cause::new("not-running")
+            let cause = Cause::new(Code::NotRunning)
                 .with("program", &program.program)
                 .with("error", &first.error);
             let remark = format!(" ({count} times in a row), and is not running at the end");
@@ -150,9 +151,9 @@ impl Clients {
                 let reason = exit.and_then(|it| it.reason.as_ref());
                 message.extend(reason.map(|it| format!(": {it}")));
                 message += "\nhint: if it is meant to finish, set its `kind` to \"job\"";
-                ("never-listened", exit.map_or(now, |it| it.at))
+                (Code::NeverListened, exit.map_or(now, |it| it.at))
             } else {
-                ("unhealthy", program.unhealthy_since)
+                (Code::Unhealthy, program.unhealthy_since)
             };
             let cause = Cause::new(code).with("program", &program.program);
             Some(failure(program, at, cause, message))
@@ -236,10 +237,10 @@ impl Clients {
 fn unmet_requirement(program: &ProgramProcess) -> Option<Finding> {
     let (at, event) = program.unmet_requirement.as_ref()?;
     let (verdict, code) = match event {
-        HostEvent::Deadlocked { .. } => (Verdict::Stuck, "deadlock"),
-        HostEvent::NeverReady => (Verdict::Stuck, "never-ready"),
-        HostEvent::NotFinished => (Verdict::Stuck, "not-finished"),
-        _ => (Verdict::Crashed, "not-running"),
+        HostEvent::Deadlocked { .. } => (Verdict::Stuck, Code::Deadlock),
+        HostEvent::NeverReady => (Verdict::Stuck, Code::NeverReady),
+        HostEvent::NotFinished => (Verdict::Stuck, Code::NotFinished),
+        _ => (Verdict::Crashed, Code::NotRunning),
     };
     let problem = describe_program_event(&event.clone().into());
     let mut message = format!("{} {problem}", program.name);
@@ -258,9 +259,9 @@ fn unmet_requirement(program: &ProgramProcess) -> Option<Finding> {
 }
 
 fn failure(program: &ProgramProcess, at: Time, cause: Cause, message: String) -> Finding {
-    let mut found = Diagnosis::new("", message);
+    let mut found = Diagnosis::new(cause.code.clone(), message);
     found.cause = cause;
-    let found = found.with_context("process", &program.name);
+    let found = found.with_process(&program.name);
     Finding::new(CheckKind::Program, Class::Exit, at, found)
 }
 
@@ -268,19 +269,19 @@ fn failure(program: &ProgramProcess, at: Time, cause: Cause, message: String) ->
 fn failure_cause(name: &str, exit: &Exit) -> Cause {
     let error = exit.error.as_str();
     let cause = match &exit.how {
-        ProgramEnd::Exited(status) => Cause::new("exited")
+        ProgramEnd::Exited(status) => Cause::new(Code::Exited)
             .with("status", status)
             .with("error", error),
-        ProgramEnd::Killed(signal) => Cause::new("killed")
+        ProgramEnd::Killed(signal) => Cause::new(Code::Killed)
             .with("signal", signal)
             .with("error", error),
         ProgramEnd::Failed(reason) => {
-            Diagnosis::new("not-runnable", String::new())
+            Diagnosis::new(Code::NotRunnable, String::new())
                 .with_error(fingerprint_text(reason))
                 .cause
         }
         ProgramEnd::Hung(reason) => {
-            Diagnosis::new("hung", String::new())
+            Diagnosis::new(Code::Hung, String::new())
                 .with_error(fingerprint_text(reason))
                 .cause
         }

@@ -155,11 +155,11 @@ impl ClientContext<'_> {
             )
         });
         clauses.extend(waits.take(WAITS_MAX));
-        diagnosis!("vacant", "{}", clauses.join(CLAUSE_SEPARATOR))
+        diagnosis!(Vacant, "{}", clauses.join(CLAUSE_SEPARATOR))
             .about(ClaimName(what))
             .about_host(who)
             .with("claim", what)
-            .with_context("progress-us", since.0)
+            .with_progress(since)
             .with_presentation(|shown| shown.condensed = Some(clauses.join("\n  ")))
     }
 }

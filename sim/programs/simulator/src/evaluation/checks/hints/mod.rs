@@ -65,7 +65,7 @@ fn run(run: &Run<'_>) -> Results {
         let summary = format!("{} {}", misuse.message, reference(hint));
         let is_first = seen.insert((hint, misuse.host));
         if level(hint, misuse.host) == HintLevel::Error && run.has_passed() {
-            let found = diagnosis!("misuse", "{} {summary}", host.name)
+            let found = diagnosis!(Misuse, "{} {summary}", host.name)
                 .about_host(&host.name)
                 .about_path(misuse.path)
                 .with("program", &host.program)

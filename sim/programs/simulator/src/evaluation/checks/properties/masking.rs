@@ -37,7 +37,7 @@ pub(super) fn remove_secrets(
 
 /// Applies `change` to every text of a diagnosis, except for its code.
 fn edit(diagnosis: &Diagnosis, change: &dyn Fn(&str) -> String) -> Diagnosis {
-    let mut edited = Diagnosis::new(&diagnosis.cause.code, change(&diagnosis.message));
+    let mut edited = Diagnosis::new(diagnosis.cause.code.clone(), change(&diagnosis.message));
     edited.cause.clone_from(&diagnosis.cause);
     edit_texts(&mut edited.cause, &|text| *text = change(text));
     edited

@@ -1,10 +1,10 @@
 //! Summarizes the `k-exclusion` and stale-write messages of earlier releases.
 
-use crate::simplify::without_call_ids;
+use zabsim_types::simplify::without_call_ids;
 
 /// Rewrites the message as a sentence that explains the violation. Returns `None` if it has neither
 /// of the two known forms.
-pub(crate) fn summary(message: &str) -> Option<String> {
+pub fn summary(message: &str) -> Option<String> {
     too_many_holders(message).or_else(|| stale_write(&without_call_ids(message)))
 }
 

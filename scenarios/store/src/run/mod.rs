@@ -1,23 +1,61 @@
-//! Parses the messages of runs stored by earlier releases, which did not record a typed `Cause`.
+//! Opens saved runs. The first releases did not record a typed `Cause`, so their messages are parsed.
 //! The wording here is frozen and does not change with current messages.
 
 mod mentions;
-pub(crate) mod stuck;
+pub mod stuck;
 mod summary;
 
-pub(crate) use summary::summary;
+pub use summary::summary;
 
+use crate::read_bounded;
 use mentions::mentions;
+use std::path::Path;
+use zabsim_histories::intake::json;
 use zabsim_types::cause::Cause;
+use zabsim_types::cause::Code;
 use zabsim_types::facts::{ClaimName, Facts, Subject, Untyped, lacks_facts};
 use zabsim_types::phrases;
+use zabsim_types::run::RUN_SCHEMA;
 use zabsim_types::run::{AboutParts, RunReport, Verdict};
 use zabsim_types::text::quoted;
 use zabsim_types::timeline::{HoldKind, TimelineEvent};
+use zabsim_types::{Error, error};
 
 /// The phrase by which earlier releases reported processed queue elements in the detail of the
 /// `at-least-once` check.
 const PROCESSED: &str = " worked on";
+
+/// The maximum size of a `run.json` that is written or read. A busy ten-minute run has about 7 MB.
+pub const RUN_BYTES_MAX: u64 = 256 << 20;
+
+/// Reads the `run.json` of any release.
+pub fn read(file: &Path) -> Result<RunReport, Error> {
+    let name = file.display();
+    let text = read_bounded(file, RUN_BYTES_MAX, "saved run")
+        .map_err(|reason| error!("{name}: {reason}"))?;
+    let value = json::document(&text).map_err(|error| {
+        let cut = if error.is_eof() {
+            " (the file seems truncated)"
+        } else {
+            ""
+        };
+        format!("{name}:{}: not a saved run{cut}: {error}", error.line())
+    })?;
+    match value.get("schema").and_then(serde_json::Value::as_u64) {
+        Some(schema) if schema == u64::from(RUN_SCHEMA) => {}
+        Some(schema) => {
+            return Err(error!(
+                "{name}: saved with schema {schema}; this build reads schema {RUN_SCHEMA}"
+            )
+            .hint("open it with the version of zabsim that saved it"));
+        }
+        None => return Err(error!("{name}: not a saved run: it has no `schema`")),
+    }
+    let mut report = serde_json::from_value(value)
+        .map_err(|error| error!("{name}: not a saved run: {error}"))?;
+    upgrade(&mut report);
+    Ok(report)
+}
 
 /// Derives the typed data that a report lacks if an earlier release stored it. Call it once,
 /// when the report is loaded.
@@ -93,13 +131,13 @@ fn facts(report: &RunReport) -> Facts {
 fn cause(report: &RunReport) -> Cause {
     let message = report.violation.as_ref().map_or("", |found| &found.message);
     let code = if message.starts_with("nobody holds ") {
-        "vacant"
+        Code::Vacant
     } else if message.starts_with("the test panicked: ") {
-        "test-panicked"
+        Code::TestPanicked
     } else if stuck::self_deadlock(message).is_some() {
-        "waits-for-own-node"
+        Code::WaitsForOwnNode
     } else {
-        "unknown"
+        Code::Unknown
     };
     let mut cause = Cause::new(code).about(facts(report));
     if let Some(violation) = report
@@ -108,7 +146,7 @@ fn cause(report: &RunReport) -> Cause {
         .filter(|found| found.check == "program")
     {
         let name = violation.message.split(' ').next().unwrap_or_default();
-        cause.context.insert("process".into(), name.into());
+        cause.process = Some(name.into());
     }
     cause.with_presentation(|shown| {
         shown.summary = summary(message);
@@ -120,74 +158,4 @@ fn cause(report: &RunReport) -> Cause {
             shown.timed_out = stuck::is_timeout(message);
         }
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::text::tests::report;
-    use zabsim_types::run::{TimelineEntry, Topic};
-    use zabsim_types::timeline::HoldEnd;
-    use zabsim_types::{Time, Zxid};
-
-    /// A run whose violation names a zxid, a lock and a claim, but not the lock `/l-1`.
-    fn report_with_names() -> RunReport {
-        let mut report = report();
-        let violation = report.violation.as_mut().expect("a violation");
-        violation.message = "⟨1,7⟩ deleted /l-10/n while c1 held \"the cache\"".into();
-        for (kind, object) in [(HoldKind::Lock, "/l-1"), (HoldKind::Claim, "the cache")] {
-            let (object, end) = (object.into(), HoldEnd::EndOfRun);
-            let event = TimelineEvent::Held { kind, object, end };
-            report.timeline.push(TimelineEntry::new(
-                Time::ZERO,
-                "c1".into(),
-                Topic::Turn,
-                &event,
-            ));
-        }
-        report
-    }
-
-    #[test]
-    fn a_stored_run_gets_the_facts_of_its_message_and_keeps_its_fingerprint() {
-        let mut with_code = report_with_names();
-        with_code.set_cause(Cause::parse("[lost]").expect("a cause"));
-        for mut report in [report_with_names(), with_code] {
-            let fingerprint = report.fingerprint();
-            upgrade(&mut report);
-            assert_eq!(
-                crate::violation::facts(&report),
-                Facts::of((Zxid::new(1, 7), "/l-10/n", ClaimName("the cache")))
-            );
-            assert_eq!(report.fingerprint(), fingerprint);
-        }
-    }
-
-    #[test]
-    fn the_message_of_a_current_run_is_not_read() {
-        let mut report = report_with_names();
-        report.set_cause(Cause::new("lost"));
-        let before = report.clone();
-        upgrade(&mut report);
-        assert_eq!(report, before);
-        assert_eq!(crate::violation::facts(&report), Facts::default());
-    }
-
-    #[test]
-    fn injected_bugs_are_split_from_the_description() {
-        let mut report = report();
-        assert_eq!(about_parts(&report), None);
-        report.about += " Planted: fear#3, one. Planted: fear#34, setData accepts any version.";
-        report.injected_bugs = vec!["fear#3".to_string(), "fear#34".to_string()];
-        let parts = Some(AboutParts {
-            scenario: "The leader dies.".into(),
-            bugs: vec![
-                "fear#3, one".into(),
-                "fear#34, setData accepts any version".into(),
-            ],
-        });
-        assert_eq!(about_parts(&report), parts);
-        report.about = report.about.replace("Planted", "Injected");
-        assert_eq!(about_parts(&report), parts);
-    }
 }

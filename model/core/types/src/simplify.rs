@@ -1,11 +1,11 @@
 //! Simplifies operations and violation messages for display. Unrecognized text passes through.
 
-use zabsim_types::phrases::{CALL, OF_CLIENT};
-use zabsim_types::text::by_name;
+use crate::phrases::{CALL, OF_CLIENT};
+use crate::text::by_name;
 
 /// Formats an operation or recipe step. `{ set = "/a", data = "1" }` becomes `set /a, data = "1"`,
 /// and `holds, with token ⟨1,2⟩, "/a"` becomes `holds /a, with token ⟨1,2⟩`.
-pub(crate) fn format_operation(text: &str) -> String {
+pub fn format_operation(text: &str) -> String {
     let inner = text
         .strip_prefix("{ ")
         .and_then(|rest| rest.strip_suffix(" }"));
@@ -38,7 +38,7 @@ pub fn simplify(message: &str) -> String {
 }
 
 /// Removes call IDs, so that `call 7 of client 1 ({ get = "/a" })` becomes `client 1: get /a`.
-pub(crate) fn without_call_ids(message: &str) -> String {
+pub fn without_call_ids(message: &str) -> String {
     let mut out = String::new();
     let mut rest = message;
     while let Some((before, call)) = rest.split_once(CALL) {

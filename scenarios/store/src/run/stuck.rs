@@ -1,8 +1,8 @@
 //! Splits an earlier release's liveness message into one line per waiting client or server.
 
-use crate::simplify::simplify;
 use zabsim_types::Time;
 use zabsim_types::presentation::WaitingClient;
+use zabsim_types::simplify::simplify;
 
 /// The client that the word "it" refers to in the following clauses of a message.
 struct Subject {
@@ -13,7 +13,7 @@ struct Subject {
 }
 
 /// Returns the lines that explain a stuck run. Omits the servers if all of them are serving.
-pub(crate) fn waits(message: &str) -> Vec<String> {
+pub fn waits(message: &str) -> Vec<String> {
     let Clauses {
         general: mut lines,
         servers,
@@ -92,7 +92,7 @@ const FAULTS_ENDED: &str = "all faults ended";
 const WAITS_FOR_ITSELF: &str = " has been waiting for itself since ";
 
 /// A client that waits for its own znode to be deleted.
-pub(crate) struct SelfDeadlock {
+pub struct SelfDeadlock {
     /// The client's name.
     client: String,
     /// One line about what the client waits for, and one about the reason.
@@ -100,7 +100,7 @@ pub(crate) struct SelfDeadlock {
 }
 
 /// Returns the self-deadlock that `message` reports, if any.
-pub(crate) fn self_deadlock(message: &str) -> Option<SelfDeadlock> {
+pub fn self_deadlock(message: &str) -> Option<SelfDeadlock> {
     let message = normalized(message);
     let clause = message.split("; ").next()?;
     let (client, rest) = clause
@@ -209,13 +209,13 @@ fn without_idle_queues(clause: &str) -> String {
 }
 
 /// Whether the message says that the run reached its deadline.
-pub(crate) fn is_timeout(message: &str) -> bool {
+pub fn is_timeout(message: &str) -> bool {
     let message = normalized(message);
     message.contains(FAULTS_ENDED) || message.contains(NOT_CONVERGED)
 }
 
 /// Whether the message has a phrase that only earlier releases wrote.
-pub(crate) fn has_stored_wording(message: &str) -> bool {
+pub fn has_stored_wording(message: &str) -> bool {
     STORED_PHRASES.iter().any(|(old, _)| message.contains(old))
 }
 
@@ -223,7 +223,7 @@ pub(crate) fn has_stored_wording(message: &str) -> bool {
 const NOT_CONVERGED: &str = "the servers did not converge";
 
 /// Returns the waiting clients that `message` mentions.
-pub(crate) fn clients(message: &str) -> Vec<WaitingClient> {
+pub fn clients(message: &str) -> Vec<WaitingClient> {
     let Clauses {
         general: mut lines,
         servers,

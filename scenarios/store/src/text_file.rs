@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
-use zabsim_model::intake::text;
+use zabsim_histories::intake::text;
 use zabsim_types::{Error, error};
 
 /// Reads and decodes a text file, failing if it is larger than `bytes_max`. `what` names the kind

@@ -8,6 +8,7 @@
 use crate::header::{CAUSE_REMARK, remark, remarks};
 use regex::Regex;
 use std::sync::{LazyLock, OnceLock};
+use zabsim_types::cause::Code;
 use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::run::{RunReport, Topic};
@@ -56,7 +57,7 @@ impl Pattern {
     /// Extracts the cause from `message`, or returns `None` if the pattern does not match.
     fn read(&self, message: &str) -> Option<Cause> {
         let groups = self.regex().captures(message)?;
-        let mut found = Diagnosis::new(self.code, String::new());
+        let mut found = Diagnosis::new(self.code.into(), String::new());
         for group in self.regex().capture_names().flatten() {
             let Some(text) = groups.name(group).map(|text| text.as_str()) else {
                 continue;
@@ -103,7 +104,7 @@ pub fn fingerprint_of_shape(
     phase: EnsemblePhase,
 ) -> Option<Fingerprint> {
     let mut cause = Cause::parse(shape)?;
-    if cause.code == "forbidden-line"
+    if cause.code == Code::ForbiddenLine
         && !cause.fields.contains_key("line")
         && let Some((_, rest)) = message.split_once(" printed ")
         && let Some((line, _)) = rest.rsplit_once(", which matches ")
@@ -117,7 +118,7 @@ pub fn fingerprint_of_shape(
 }
 
 /// Normalizes the error of a failed program as this release does.
-pub(crate) fn with_current_error(mut cause: Cause) -> Cause {
+pub fn with_current_error(mut cause: Cause) -> Cause {
     if has_program_error(PROGRAM, &cause)
         && let Some(error) = cause.fields.get_mut("error")
     {
@@ -127,7 +128,7 @@ pub(crate) fn with_current_error(mut cause: Cause) -> Cause {
 }
 
 fn has_program_error(check: &str, cause: &Cause) -> bool {
-    check == PROGRAM && ["exited", "killed", "restarted"].contains(&&*cause.code)
+    check == PROGRAM && [Code::Exited, Code::Killed, Code::Restarted].contains(&cause.code)
 }
 
 /// The current fingerprint of a saved run of any version. Returns `None` if the run did not fail,
@@ -137,13 +138,13 @@ pub fn fingerprint_of_report(report: &RunReport) -> Option<Fingerprint> {
     let violation = report.violation.as_ref()?;
     if let Some(mut cause) = report.cause() {
         // Releases that recorded no `reason` selected a program's error by other rules.
-        if has_program_error(&stored.check, &cause) && !cause.context.contains_key("reason") {
+        if has_program_error(&stored.check, &cause) && cause.reason.is_none() {
             let error = cause
-                .context
-                .get("process")
+                .process
+                .as_ref()
                 .and_then(|name| program_error(report, name, violation.at_ms));
             cause.fields.extend(error.map(|it| ("error".into(), it)));
-        } else if cause.code != "forbidden-line" {
+        } else if cause.code != Code::ForbiddenLine {
             return Some(stored);
         }
         return fingerprint_of_shape(
@@ -186,8 +187,9 @@ pub fn legacy_header_describes(scenario: &str, fingerprint: &Fingerprint) -> boo
     let code = Cause::parse(&fingerprint.shape).map(|cause| cause.code);
     if let Some(shape) = remark(scenario, CAUSE_REMARK) {
         // Earlier releases included the phase, and selected a program's error by other rules.
-        let old = Cause::parse(shape)
-            .filter(|it| has_program_error(&fingerprint.check, it) || it.code == "forbidden-line");
+        let old = Cause::parse(shape).filter(|it| {
+            has_program_error(&fingerprint.check, it) || it.code == Code::ForbiddenLine
+        });
         let labeled = Fingerprint {
             shape: shape.into(),
             ..fingerprint.clone()
