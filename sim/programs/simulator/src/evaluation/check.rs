@@ -6,9 +6,9 @@
 //!    describes its property. This file documents what it can read and return.
 //! 2. Identify the property with `CheckId::from(NAME).about(program)`. Return a
 //!    `CheckReport::passed` with the number of examined items, and for each violation a
-//!    `Finding::new(id, Class::Property, at, diagnosis!(Code, "message"))`. The code and the
-//!    fields (`with`) form the fingerprint, so they must not vary with the seed. `about_host` lets
-//!    `explain` select events.
+//!    `Finding::new(id, Class::Property, at, diagnosis!(NewCode, "message"))`. Add its code to
+//!    `model/core/types/src/cause/code.rs`. The code and the fields (`with`) form the fingerprint,
+//!    so they must not vary with the seed. `about_host` lets `explain` select events.
 //! 3. Add the module to `evaluation/checks/mod.rs`, and its `CHECK` to `OF_TESTS`. Test it in
 //!    `tests/tests/acceptance/programs`.
 
