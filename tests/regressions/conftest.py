@@ -24,9 +24,21 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     items[:] = kept
 
 
+# These modules inspect, count or break the cache.
+OWN_CACHE = {
+    "test_caches", "test_containers", "test_interruptions", "test_machine_problems",
+    "test_root_isolation", "test_start_images",
+}
+
+
+@pytest.fixture(scope="session")
+def shared_cache(tmp_path_factory):
+    return tmp_path_factory.mktemp("cache")
+
+
 @pytest.fixture
-def project(tmp_path):
-    return Project(tmp_path)
+def project(tmp_path, shared_cache, request):
+    return Project(tmp_path, None if request.module.__name__ in OWN_CACHE else shared_cache)
 
 
 @pytest.fixture

@@ -11,10 +11,11 @@ from images import BUSYBOX, HERE, PYTHON, archive, job, libraries, toml
 
 
 class Project:
-    """A directory with the image app.tar, the scenario app.toml, and a cache of its own."""
+    """A directory with the image app.tar, the scenario app.toml, and by default its own cache."""
 
-    def __init__(self, directory):
+    def __init__(self, directory, cache=None):
         self.directory = directory
+        self.cache = cache or directory / "cache"
         self.command = [os.environ["ZABSIM"]]
         self.timeout = 120
         self.variables = {}
@@ -49,7 +50,7 @@ class Project:
     def zabsim(self, *arguments, code=0, **options):
         """Check the exit code, and return stdout. Append stderr if the code is not 0."""
         # PATH has no container tools, so zabsim cannot contact a daemon or a registry.
-        variables = {"PATH": "/nonexistent", "XDG_CACHE_HOME": str(self.directory / "cache")}
+        variables = {"PATH": "/nonexistent", "XDG_CACHE_HOME": str(self.cache)}
         variables |= self.variables
         done = subprocess.run(
             [*self.command, *arguments], cwd=self.directory, env=variables, text=True,
@@ -63,8 +64,9 @@ class Project:
         source = HERE.parents[1] / "sim/programs/tests/calls/restrict.c"
         subprocess.run(["cc", "-w", source, "-o", "restrict"], cwd=self.directory, check=True)
         self.command = ["./restrict", shutil.copy(os.environ["ZABSIM"], self.directory)]
-        if (self.directory / "cache").exists():
-            (self.directory / "cache").rename(self.directory / "first-cache")
+        self.cache = self.directory / "cache"
+        if self.cache.exists():
+            self.cache.rename(self.directory / "first-cache")
         if os.getuid() != 0:
             return {}
         os.chown(self.directory, 65534, 65534)

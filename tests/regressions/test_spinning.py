@@ -104,7 +104,7 @@ def test_a_spinning_goroutine_is_reported_with_its_callers(project):
     ("for _ in range(1000): [peer.recv(1) for _ in range(500)], time.sleep(0.01)", {}),
     ("for _ in range(250_000): peer.recv(1), os.getppid()", {}),
     ("for fd in range(10_000, 500_000):\n with ignoring: os.fstat(fd)", {}),
-    ("while now() < start + 12: os.access('missing', 0)", {}),
+    pytest.param("while now() < start + 12: os.access('missing', 0)", {}, marks=pytest.mark.slow),
     ("pair = socket.socketpair()\nwhile now() < start + 2.5:\n"
      " with ignoring: pair[0].recv(1, socket.MSG_DONTWAIT)", {}),
 ], ids=["brief", "watchdog", "pauses", "work", "search", "awaited-file", "awaited-data"])

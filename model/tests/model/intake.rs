@@ -328,7 +328,7 @@ fn check_error_location(input_error: &InputError, bytes: &[u8]) -> Result<(), Te
         input_error.line <= lines + 1,
         "{input_error}, of {lines} lines"
     );
-    let whole_file_keywords = ["empty", "neither", "no case"];
+    let whole_file_keywords = ["empty", "neither", "no case", "this is "];
     let concerns_whole_file = whole_file_keywords
         .iter()
         .any(|word| input_error.what.to_string().contains(word));

@@ -482,7 +482,7 @@ mod tests {
             ("leader-crash", "leader-crash"),
             ("../a/b_c.toml", "../a/b_c.toml"),
             ("my scenario.toml", "'my scenario.toml'"),
-            ("it's.toml", r"'it'\''s.toml'"),
+            ("it's.toml", "\"it's.toml\""),
             ("$HOME", "'$HOME'"),
             ("", "''"),
         ] {

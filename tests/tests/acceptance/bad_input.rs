@@ -59,7 +59,7 @@ fn files_that_are_not_scenarios_are_rejected() {
     assert_scenario_rejected("[[fault]\n", &[":1", "invalid TOML"]);
     assert_scenario_rejected("= = =\n{{{", &["invalid TOML"]);
     assert_scenario_rejected(
-        [0xff, 0xfe, 0x00, 0x01, 0x80],
+        [b'a', 0xfe, 0x01, 0x80],
         &["cannot decode the text", "save the file as UTF-8"],
     );
     assert_scenario_rejected([0u8; 4096], &["invalid TOML"]);

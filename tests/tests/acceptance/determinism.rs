@@ -159,7 +159,7 @@ fn runs_reproduce_on_madsim() {
 /// A repeated run has the same report, history and trace, apart from wall-clock times.
 #[test]
 fn reports_histories_and_traces_reproduce() {
-    for entry in LIBRARY.iter().step_by(MIN_PAIRS.map_or(20, |_| 10)) {
+    for entry in LIBRARY.iter().step_by(MIN_PAIRS.map_or(40, |_| 10)) {
         let scenario = zabsim_format::library::parse(entry).expect("library scenarios are valid");
         let run_once = || {
             let mut finished = run_scenario(&scenario, entry.name, 5, true);

@@ -48,6 +48,23 @@ const ACYCLIC_CRATES: &[&str] = &[
     "sim/core/zab",
 ];
 
+/// The fields of `Simulator`, and the contexts that borrow them. Its handlers may name all of them,
+/// as they may name `Simulator` itself.
+const SUBSYSTEMS: [&str; 12] = [
+    "Branches",
+    "Checker",
+    "ClientContext",
+    "Clients",
+    "Control",
+    "Faults",
+    "Injector",
+    "Inspector",
+    "Observer",
+    "Recorder",
+    "Servers",
+    "StepChecks",
+];
+
 #[test]
 fn import_cycles_are_detected() {
     let acyclic = [
@@ -316,6 +333,9 @@ impl Imports {
     /// Returns the files whose items `module` names, excluding its ancestors.
     fn dependencies_of(&self, module: &str) -> BTreeSet<&str> {
         let paths = self.files[module].paths.iter();
+        let is_subsystem = |name: &String| SUBSYSTEMS.contains(&name.as_str());
+        let paths = paths
+            .filter(|path| !module.starts_with("simulator/") || !path.iter().any(is_subsystem));
         let files = paths.filter_map(|path| Some(self.resolve_path(module, path, 0)?.module()));
         files
             .filter(|file| {

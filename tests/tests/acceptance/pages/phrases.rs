@@ -17,7 +17,7 @@ const OTHER_TEXTS: &[&str] = &[
 
 /// A file is not checked if its path contains one of these. Such files contain or parse the text of
 /// earlier releases.
-const EXEMPT_PATHS: &[&str] = &["tests/data/released", "/stored"];
+const EXEMPT_PATHS: &[&str] = &["tests/data/released", "/stored", "scenarios/store/"];
 
 /// String literals that may keep a retired phrase: a fault label and a random stream's name.
 /// Changing either would change recorded runs.

@@ -135,14 +135,24 @@ fn a_scripted_crash_falls_on_either_side_of_a_request() {
 }
 
 #[test]
-fn every_kind_occurs_and_reproduces_from_the_record_and_from_its_listed_faults() {
+fn kinds_occur_and_reproduce_from_the_record_and_from_their_listed_faults() {
+    assert_kinds_reproduce(4);
+}
+
+#[test]
+#[ignore = "slow: the nightly step `sweeps` runs it"]
+fn sweep_of_every_aimed_kind() {
+    assert_kinds_reproduce(1);
+}
+
+fn assert_kinds_reproduce(step: usize) {
     let programs = client("leader", 2_000, LEADERS) + &replicas();
     // tests/regressions has the kinds that need manifests, threads, load, TLS or another fault.
     let others = ["eviction", "rollout", "hold-", "overload", "certificate"];
     let is_tested =
         |name: &str| !name.starts_with("end") && !others.iter().any(|it| name.contains(it));
     let tested = Vec::from_iter(AIMED_KINDS.iter().filter(|kind| is_tested(kind.name)));
-    for group in tested.chunks(4) {
+    for group in tested.chunks(4).step_by(step) {
         let mut missing = BTreeSet::from_iter(group.iter().map(|kind| kind.name));
         for seed in 1.. {
             assert!(seed <= 8, "{missing:?} never occur");

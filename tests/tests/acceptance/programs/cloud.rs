@@ -227,6 +227,16 @@ except OSError as error: print(type(error).__name__)"
 
 #[test]
 fn random_faults_on_kubernetes_find_a_client_that_resolves_a_name_once() {
+    find_a_stale_address("1..3");
+}
+
+#[test]
+#[ignore = "slow: the nightly step `sweeps` runs it"]
+fn sweep_of_clients_that_resolve_a_name_again() {
+    find_a_stale_address("1..12");
+}
+
+fn find_a_stale_address(passing_seeds: &str) {
     let temp = tempfile::tempdir().unwrap();
     let saved = temp.path().join("saved");
     // The client must reach `web` after the faults have ended.
@@ -238,7 +248,7 @@ create_connection(({destination}, 80), 5)"
         let caller = python("caller", "after = ['web']\nprotected = true", &script);
         format!("{platform}[random]\nprofile = 'swarm'\n{}{caller}", web())
     };
-    let seeds = ["--seeds", "1..12"];
+    let seeds = ["--seeds", passing_seeds];
     for passing in [scenario(CLOUD, "first"), scenario(KUBERNETES, "'web'")] {
         let ran = run(temp.path(), &passing, &seeds);
         assert_eq!(ran.code, 0, "{ran:?}");

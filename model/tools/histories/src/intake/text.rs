@@ -4,10 +4,12 @@
 use super::compression::Decompressed;
 use super::error::InputError;
 use encoding_rs_io::{DecodeReaderBytes, DecodeReaderBytesBuilder};
-use std::io::{self, BufReader, Read};
+use std::io::{self, BufReader, Chain, Cursor, Read};
 
 /// The reader that [`utf8`] returns.
-pub type Utf8<R> = BufReader<DecodeReaderBytes<Decompressed<R>, Vec<u8>>>;
+pub type Utf8<R> = BufReader<Chain<Cursor<Vec<u8>>, DecodeReaderBytes<Decompressed<R>, Vec<u8>>>>;
+
+const BUFFER_BYTES: usize = 1 << 16;
 
 /// Opens `input` as UTF-8 without a byte order mark. Fails with [`io::ErrorKind::Unsupported`] and
 /// the name of the format if it is not text.
@@ -15,8 +17,14 @@ pub fn utf8<R: Read>(input: R) -> io::Result<Utf8<R>> {
     let mut input = Decompressed::new(input);
     input.check()?;
     let mut decoder = DecodeReaderBytesBuilder::new();
-    let decoded = decoder.utf8_passthru(true).strip_bom(true).build(input);
-    Ok(BufReader::with_capacity(1 << 16, decoded))
+    let mut decoded = decoder.utf8_passthru(true).strip_bom(true).build(input);
+    // Callers recognize a format by the first buffer, but the decoder returns three bytes at first.
+    let mut start = Vec::new();
+    (decoded.by_ref().take(BUFFER_BYTES as u64)).read_to_end(&mut start)?;
+    Ok(BufReader::with_capacity(
+        BUFFER_BYTES,
+        Cursor::new(start).chain(decoded),
+    ))
 }
 
 /// The error message for invalid UTF-8.

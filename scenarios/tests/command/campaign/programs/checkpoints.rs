@@ -205,13 +205,23 @@ fn a_full_budget_keeps_only_the_warm_up() {
 
 #[test]
 fn checkpoints_throughout_runs_with_random_faults_change_nothing() {
+    resume_throughout(1..=1);
+}
+
+#[test]
+#[ignore = "slow: the nightly step `sweeps` runs it"]
+fn sweep_of_checkpoints_throughout_runs() {
+    resume_throughout(1..=4);
+}
+
+fn resume_throughout(parents: std::ops::RangeInclusive<u64>) {
     let (tree, random) = (
         Checkpoints::with_budget(1, 1 << 30, 0),
         "[random]\nprofile = 'standard'\n",
     );
     let busy = STORE.replace("exec sleep 900", "while sleep 0.4; do date >>log; done");
     let busy = busy.replace("\"3s\"", "\"8s\"");
-    for parent in 1..=4 {
+    for parent in parents {
         let branch = |at| format!("[[branch]]\nat = '{at}s'\nparent_seed = {parent}\n");
         resume(&tree, &[&busy, random, &branch(7)], 10);
         assert_eq!(resume(&tree, &[&busy, random, &branch(5)], 11), 5_000);

@@ -65,7 +65,7 @@ impl Session<'_> {
         if let (Err(message), true) = (&result, reporter.has_repeated_failure.get()) {
             // The caller has caught the same failure before. proptest does so while it shrinks an
             // input, and prints the last message itself.
-            resume_unwind(Box::new(message.clone()));
+            resume_unwind(Box::new(message.to_string()));
         }
         or_fail(result);
         call::end();

@@ -26,6 +26,7 @@ pub struct Control {
 
 impl Control {
     /// Whether a violation, panic, endless loop or limitation has stopped the run.
+    #[inline]
     pub fn is_halted(&self) -> bool {
         self.violated
             || self.panicked.is_some()

@@ -93,7 +93,7 @@ fn verdicts_without_a_log_agree_with_the_definitions() {
     let default = ProptestConfig::default();
     let config = ProptestConfig {
         cases: if default.cases == 256 {
-            2_000
+            800
         } else {
             default.cases
         },

@@ -32,6 +32,7 @@ impl Checker<'_> {
     /// Passes a server's effect to the checks before it is performed. Closing a link to a peer and
     /// leaving a role are also reported as `Restless`, because they must not happen in a quiet
     /// ensemble.
+    #[inline]
     pub(super) fn check_effect(&mut self, server: usize, effect: &Effect) {
         match effect {
             Effect::Zab(zab::Effect::Send { link, message }) => {

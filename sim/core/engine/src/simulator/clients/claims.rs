@@ -203,6 +203,7 @@ impl Clients {
 
     /// Starts an `UnawareSpan` for each connected holder whose session expired in the period that
     /// `begin_early_expiry_window` started.
+    #[inline]
     pub(in crate::simulator) fn begin_early_expiry_spans(
         &mut self,
         now: Time,
@@ -343,6 +344,7 @@ impl ClientContext<'_> {
     }
 
     /// Releases the claims that end with a session, if that session's close has committed.
+    #[inline]
     pub(in crate::simulator) fn end_claims_with_sessions(&mut self) {
         if self.clients.claims.session_bound_count == 0 {
             return;

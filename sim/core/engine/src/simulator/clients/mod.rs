@@ -87,6 +87,7 @@ pub(super) enum ClientTrigger {
 impl Deref for Clients {
     type Target = [ClientProcess];
 
+    #[inline]
     fn deref(&self) -> &[ClientProcess] {
         &self.processes
     }

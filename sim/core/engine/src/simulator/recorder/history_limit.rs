@@ -57,6 +57,7 @@ impl Observer<'_> {
     /// Adds the newest history and timeline entries to the size estimate. External clients are not
     /// counted, because they have their own limit. Runs driven by a test are exempt, because the
     /// test decides when they end.
+    #[inline]
     pub(in crate::simulator) fn count_history(&mut self) {
         let lengths = (
             self.recorder.records.history.len(),

@@ -54,6 +54,7 @@ pub struct Servers {
 impl Deref for Servers {
     type Target = [ServerProcess];
 
+    #[inline]
     fn deref(&self) -> &[ServerProcess] {
         &self.processes
     }
@@ -132,6 +133,7 @@ impl Servers {
 
     /// Sets the server whose effects are being performed. Steps can nest, so the caller must
     /// restore the returned value afterward.
+    #[inline]
     pub fn replace_stepping(&mut self, server: Option<usize>) -> Option<usize> {
         std::mem::replace(&mut self.stepping_server, server)
     }
