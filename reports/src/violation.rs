@@ -3,8 +3,7 @@
 
 use zabsim_store::run as stored;
 use zabsim_types::Time;
-use zabsim_types::cause::Cause;
-use zabsim_types::cause::Code;
+use zabsim_types::cause::{Cause, Code};
 use zabsim_types::facts::{Facts, facts_of};
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
 use zabsim_types::run::{CheckKind, RunReport, Topic, Verdict, Violation};

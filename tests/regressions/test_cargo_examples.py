@@ -31,9 +31,10 @@ def run(project, code, *command, **variables):
 
 @pytest.fixture
 def examples(tmp_path):
-    """Return a copy of the examples in Cargo's default profile, which builds faster."""
+    """Return a copy of the examples with the core and Cargo's default profile, to build faster."""
     project = shutil.copytree(ROOT / "examples/cargo", tmp_path / "examples")
-    manifest = (project / "Cargo.toml").read_text().replace("../../sim", f"{ROOT}/sim")
+    core = f'package = "zabsim-core", path = "{ROOT}/sim/core/api"'
+    manifest = (project / "Cargo.toml").read_text().replace('path = "../../sim"', core)
     (project / "Cargo.toml").write_text(manifest.split("[profile")[0])
     shutil.copy(ROOT / "Cargo.lock", project)
     return project

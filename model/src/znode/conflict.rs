@@ -16,8 +16,7 @@ use std::ops::Range;
 use zabsim_collections::CompactSort;
 use zabsim_guarantees::history::{Call, History, Outcome};
 use zabsim_guarantees::{CommittedLog, describe_call};
-use zabsim_types::cause::Cause;
-use zabsim_types::cause::Code;
+use zabsim_types::cause::{Cause, Code};
 use zabsim_types::text::{self, Difference, short};
 use zabsim_types::{
     AddWatchMode, CallId, ErrorCode, HistoryKind, Op, OpResult, ProcessId, Reply, SessionChange,

@@ -342,8 +342,7 @@ impl Reader {
                     .read_end_marker(text, self.events.len() as u64)
             }
             _ if self.metadata.is_after_events() => {
-                Err("unexpected event after the log; all events must precede it".to_owned())
-                    .map_err(Error::from)
+                Err("unexpected event after the log; all events must precede it".into())
             }
             _ => return self.parse_native_event(text),
         };

@@ -15,8 +15,7 @@
 use super::conflict::{Conflict, ConflictContext, DiagnosedConflict};
 use zabsim_collections::{CompactSort, Lookup, LookupSet};
 use zabsim_guarantees::history::Step;
-use zabsim_types::cause::Code;
-use zabsim_types::cause::{Cause, Diagnosis};
+use zabsim_types::cause::{Cause, Code, Diagnosis};
 use zabsim_types::{
     HistoryKind, Op, ProcessId, SessionChange, SessionId, WatchEvent, Zxid, diagnosis,
 };

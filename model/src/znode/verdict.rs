@@ -10,8 +10,7 @@ use super::{CheckedHistory, HistorySummary, search};
 use crate::checks::{Diagnosed, Options, Report};
 use std::cell::OnceCell;
 use zabsim_guarantees::{CommittedLog, CommittedTxn, diagnose, without_cause};
-use zabsim_types::cause::Cause;
-use zabsim_types::cause::Code;
+use zabsim_types::cause::{Cause, Code};
 use zabsim_types::run::Violation;
 use zabsim_types::{HistoryEvent, HistoryKind, ZPath};
 

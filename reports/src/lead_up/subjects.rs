@@ -7,8 +7,7 @@ use super::tree::creators_of_surplus;
 use crate::hosts::focus::{AFTERMATH_US, Focus};
 use crate::hosts::lanes::Claim;
 use zabsim_types::Time;
-use zabsim_types::cause::Code;
-use zabsim_types::cause::without_copy_number;
+use zabsim_types::cause::{Code, without_copy_number};
 use zabsim_types::recording::FaultSpan;
 
 /// The maximum number of programs whose events are listed.
@@ -53,7 +52,7 @@ pub(super) fn subjects<'a>(run: &'a Run<'_>) -> Vec<Subject<'a>> {
         let progress = claim
             .map(|claim| claim.until.min(run.at))
             .or(run.last_change)
-            .or_else(|| run.cause.progress_at)
+            .or(run.cause.progress_at)
             .or_else(last_call);
         // A program that reports a hang itself has stopped sending requests long before.
         let is_silent = run.cause.code == Code::ForbiddenLine

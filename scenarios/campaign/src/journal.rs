@@ -84,7 +84,11 @@ fn open(path: &Path) -> io::Result<JsonLines<Utf8<File>>> {
 
 /// Whether a journal is neither compressed nor has a byte order mark, so that lines can be appended.
 fn is_plain_utf8(path: &Path) -> io::Result<bool> {
-    let mut first = [b'{'];
+    // A pipe cannot be read twice.
+    if !path.is_file() {
+        return Ok(false);
+    }
+    let mut first = *b"{";
     let _ = io::Read::read(&mut File::open(path)?, &mut first)?;
     Ok(first[0] == b'{' || first[0].is_ascii_whitespace())
 }

@@ -113,7 +113,7 @@ impl<'a> Pool<'a> {
             loop {
                 let event_result = match receiver.recv_timeout(POLL_INTERVAL) {
                     Ok(SupervisorEvent::Run(run)) => consume(Some(*run)),
-                    Ok(SupervisorEvent::Fatal(reason)) => Err(reason).map_err(Error::from),
+                    Ok(SupervisorEvent::Fatal(reason)) => Err(Error::from(reason)),
                     Err(RecvTimeoutError::Timeout) => consume(None),
                     Err(RecvTimeoutError::Disconnected) => return result,
                 };

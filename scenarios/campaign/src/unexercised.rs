@@ -15,8 +15,7 @@ use zabsim_runner::run::checklist::Checklist;
 use zabsim_simulator::NOT_EXERCISED;
 use zabsim_simulator::account::{Account, Gap, Rule};
 use zabsim_types::campaign::{FailedRun, Failure};
-use zabsim_types::cause::Cause;
-use zabsim_types::cause::Code;
+use zabsim_types::cause::{Cause, Code};
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::run::{CheckId, CheckKind, Verdict};
 

@@ -19,8 +19,7 @@ use zabsim_format::format::duration_text;
 use zabsim_runner::run::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_runner::version::COMMIT;
 use zabsim_support::clock;
-use zabsim_types::cause::Cause;
-use zabsim_types::cause::Code;
+use zabsim_types::cause::{Cause, Code};
 use zabsim_types::run::Verdict;
 use zabsim_types::{Error, Time, error};
 

@@ -88,9 +88,7 @@ pub fn begin_history(out: &Path, force: bool, servers: &[SocketAddr]) -> Result<
         .write(true)
         .open(out)
         .map_err(describe_error)?;
-    Writer::begin(BufWriter::new(file), &options, Some(recorded))
-        .map_err(describe_error)
-        .map_err(Error::from)
+    Writer::begin(BufWriter::new(file), &options, Some(recorded)).map_err(describe_error)
 }
 
 #[cfg(test)]

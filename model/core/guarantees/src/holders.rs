@@ -6,8 +6,7 @@
 
 use std::fmt;
 use zabsim_collections::{CompactSort, Lookup};
-use zabsim_types::cause::Code;
-use zabsim_types::cause::Diagnosis;
+use zabsim_types::cause::{Code, Diagnosis};
 use zabsim_types::facts::{ClaimName, HostName};
 use zabsim_types::text::quoted;
 use zabsim_types::{HistoryEvent, HistoryKind, RecipeStep, SessionChange, Time};

@@ -11,8 +11,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
-use zabsim_types::cause::Code;
-use zabsim_types::cause::{Diagnosis, digest};
+use zabsim_types::cause::{Code, Diagnosis, digest};
 use zabsim_types::diagnosis;
 use zabsim_types::text::short;
 

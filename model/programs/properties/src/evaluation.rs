@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 use zabsim_types::Time;
-use zabsim_types::cause::Code;
-use zabsim_types::cause::Diagnosis;
+use zabsim_types::cause::{Code, Diagnosis};
 use zabsim_types::run::Verdict;
 use zabsim_types::text::{quoted, short};
 

@@ -22,8 +22,7 @@ use zabsim_model::intake::source::Source;
 use zabsim_model::intake::verdict::{self, Verdict};
 use zabsim_model::intake::{InputError, brief, by_key};
 use zabsim_model::linear::Effort;
-use zabsim_types::cause::Code;
-use zabsim_types::cause::Diagnosis;
+use zabsim_types::cause::{Code, Diagnosis};
 use zabsim_types::diagnosis;
 
 /// The step limit of the linearizability search. It is a tenth of the default of `zabsim check`,

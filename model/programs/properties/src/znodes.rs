@@ -6,8 +6,7 @@ use crate::spec::{VIEW, ViewedPart};
 use regex::Regex;
 use std::collections::BTreeMap;
 use zabsim_model::{CommittedTxn, TxnKind};
-use zabsim_types::cause::Code;
-use zabsim_types::cause::Diagnosis;
+use zabsim_types::cause::{Code, Diagnosis};
 use zabsim_types::text::duration;
 use zabsim_types::{SessionId, Time, diagnosis, parent_of};
 

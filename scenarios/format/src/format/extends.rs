@@ -94,9 +94,9 @@ fn add_bases(
         }
         let file = group[0].display().to_string();
         let text = read_bounded(&group[0], BYTES_MAX, "scenario").map_err(|reason| {
-            value.error(error!("{file}: {reason}").hint(format!(
-                "`extends` is relative to its own file, unless it starts with {{here}}/"
-            )))
+            value.error(error!("{file}: {reason}").hint(
+                "`extends` is relative to its own file, unless it starts with {here}/".to_string(),
+            ))
         })?;
         let source = Source::new(&file, &text);
         add_bases(&source, &source.parse(&text)?, servers, count, bases)?;

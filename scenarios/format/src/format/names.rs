@@ -85,13 +85,13 @@ fn entries<'a>(
     match table.entries()? {
         entries if entries.len() <= ENTRIES_MAX => Ok(entries),
         _ => Err(table.error(
-            error!("[{key}] exceeds the limit of {ENTRIES_MAX} entries").hint(format!(
-                "{}",
-                match key {
+            error!("[{key}] exceeds the limit of {ENTRIES_MAX} entries").hint(
+                (match key {
                     "names" => "use %n for the name of each host, as in \"%n.example.com\"",
                     _ => "remove those that the test does not need",
-                }
-            )),
+                })
+                .to_string(),
+            ),
         )),
     }
 }

@@ -150,7 +150,7 @@ pub(super) fn expand_program_names(
         {
             let reason =
                 error!("the servers have no second version").hint("add `upgrade` to [server]");
-            return Err(locations.error(Some(entry), reason.into()));
+            return Err(locations.error(Some(entry), reason));
         }
         validate_fault_hosts(fault, programs)
             .map_err(|reason| locations.error(Some(entry), reason.to_string().into()))?;

@@ -14,8 +14,7 @@ use zabsim_model::holders::vacancy;
 use zabsim_simulator::{
     Examiner, ProgramEnd, ProgramEvent, ProgramSpec, RunOutcome, fault_free_period, remove_accepted,
 };
-use zabsim_types::cause::Code;
-use zabsim_types::cause::Diagnosis;
+use zabsim_types::cause::{Code, Diagnosis};
 use zabsim_types::downtime::Subject;
 use zabsim_types::facts::facts_of;
 use zabsim_types::phrases::PROCESSED;

@@ -235,7 +235,7 @@ fn parse(text: &str, count: u64) -> Result<(RecordedInputs, u32), (usize, String
         (number, Line::Settings { schema, .. }) => {
             let reason =
                 format!("written with schema {schema}; this build reads schemas 1 to {SCHEMA}");
-            return Err((number, reason.into()));
+            return Err((number, reason));
         }
         (number, _) => {
             return Err((
@@ -308,7 +308,7 @@ fn parse(text: &str, count: u64) -> Result<(RecordedInputs, u32), (usize, String
                 let reason = format!(
                     "the file belongs to another run: it has {found} inputs, expected {count}"
                 );
-                return Err((number, reason.into()));
+                return Err((number, reason));
             }
             Line::Settings { .. } => {
                 return Err((

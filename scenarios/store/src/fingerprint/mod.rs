@@ -8,8 +8,7 @@
 use crate::header::{CAUSE_REMARK, remark, remarks};
 use regex::Regex;
 use std::sync::{LazyLock, OnceLock};
-use zabsim_types::cause::Code;
-use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
+use zabsim_types::cause::{Cause, Code, Diagnosis, LastOutput, without_copy_number};
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::symptom::has_same_first_failure;

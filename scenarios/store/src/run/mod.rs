@@ -11,15 +11,13 @@ use crate::read_bounded;
 use mentions::mentions;
 use std::path::Path;
 use zabsim_histories::intake::json;
-use zabsim_types::cause::Cause;
-use zabsim_types::cause::Code;
+use zabsim_types::cause::{Cause, Code};
 use zabsim_types::facts::{ClaimName, Facts, Subject, Untyped, lacks_facts};
-use zabsim_types::phrases;
 use zabsim_types::run::RUN_SCHEMA;
 use zabsim_types::run::{AboutParts, RunReport, Verdict};
 use zabsim_types::text::quoted;
 use zabsim_types::timeline::{HoldKind, TimelineEvent};
-use zabsim_types::{Error, error};
+use zabsim_types::{Error, error, phrases};
 
 /// The phrase by which earlier releases reported processed queue elements in the detail of the
 /// `at-least-once` check.

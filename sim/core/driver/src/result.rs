@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 use zabsim_engine::account::{Account, Warning};
 use zabsim_engine::environment::external::{ProgramEnd, RecordedInputs};
 use zabsim_types::behavior::Behavior;
-use zabsim_types::cause::Cause;
-use zabsim_types::cause::Code;
+use zabsim_types::cause::{Cause, Code};
 use zabsim_types::fingerprint::Fingerprint;
 use zabsim_types::run::{RunReport, Verdict};
 

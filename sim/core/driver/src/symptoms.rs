@@ -4,8 +4,7 @@
 
 use std::collections::BTreeMap;
 use zabsim_types::behavior::Behavior;
-use zabsim_types::cause::Cause;
-use zabsim_types::cause::Code;
+use zabsim_types::cause::{Cause, Code};
 use zabsim_types::fingerprint::{EnsemblePhase, Fingerprint};
 use zabsim_types::redaction::is_same_text;
 use zabsim_types::run::RunReport;

@@ -6,8 +6,7 @@ use crate::host_lines::{Remarks, Skip};
 use crate::result::{Outcome, RunResult};
 use std::collections::BTreeMap;
 use zabsim_engine::account::{Account, Conclusion, Gap, ReportedWarnings, Rule};
-use zabsim_types::cause::Cause;
-use zabsim_types::cause::Code;
+use zabsim_types::cause::{Cause, Code};
 
 /// The results of a set's runs so far.
 #[derive(Default, Debug)]

@@ -16,8 +16,7 @@ use zabsim_model::intake::entries::Whole;
 use zabsim_model::intake::verdict::Counterexample;
 use zabsim_model::intake::{InputError, Pairs, part_keys};
 use zabsim_types::Time;
-use zabsim_types::cause::Code;
-use zabsim_types::cause::Diagnosis;
+use zabsim_types::cause::{Code, Diagnosis};
 use zabsim_types::presentation::ShownOperation;
 
 /// Maximum number of operations in a message and its diagram.

@@ -53,6 +53,7 @@ fn check(start: &[u8]) -> io::Result<()> {
         None if start.get(TAR_MAGIC_RANGE) == Some(b"ustar") => {
             "a tar archive\nhint: extract it with `tar -xf FILE`"
         }
+        None if matches!(start, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) => return Ok(()),
         None if matches!(start, [b'\t'..=b'~', 0, ..] | [0, b'\t'..=b'~', ..]) => {
             "UTF-16 without a byte order mark\nhint: save the file as UTF-8"
         }

@@ -19,8 +19,10 @@ pub fn utf8<R: Read>(input: R) -> io::Result<Utf8<R>> {
     let mut decoder = DecodeReaderBytesBuilder::new();
     let mut decoded = decoder.utf8_passthru(true).strip_bom(true).build(input);
     // Callers recognize a format by the first buffer, but the decoder returns three bytes at first.
-    let mut start = Vec::new();
-    (decoded.by_ref().take(BUFFER_BYTES as u64)).read_to_end(&mut start)?;
+    let mut start = vec![0; BUFFER_BYTES];
+    let first = decoded.read(&mut start)?;
+    let second = decoded.read(&mut start[first..])?;
+    start.truncate(first + second);
     Ok(BufReader::with_capacity(
         BUFFER_BYTES,
         Cursor::new(start).chain(decoded),
@@ -91,6 +93,7 @@ mod tests {
             let decoded = decode(&[mark, bytes].concat(), 1 << 20);
             assert_eq!(decoded, Ok(text.replace("\r\n", "\n")), "{mark:?}");
         }
+        assert_eq!(decode(b"\xff\xfea\0\x0d\x01b\0", 9), Ok("ačb".into()));
         assert_eq!(decode(b"", 1), Ok(String::new()));
         for (saved, cause) in [
             (&little[..], "UTF-16 without a byte order mark"),

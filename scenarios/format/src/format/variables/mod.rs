@@ -36,12 +36,13 @@ pub(super) fn read(top: &Table<'_>) -> Result<Variables, FormatError> {
 
 fn read_entry(key: &str, value: &Value<'_>) -> Result<Variable, FormatError> {
     if !value.is_table() || key.is_empty() || key.contains(['{', '}', '\\']) {
-        return Err(
-            value.error(error!("invalid variable {}", quoted(key)).hint(format!(
+        return Err(value.error(
+            error!("invalid variable {}", quoted(key)).hint(
                 "name the source instead of the value, as in \
-             PASSWORD = {{ dotenv = \".env\" }}, or write {{}} for the shell"
-            ))),
-        );
+             PASSWORD = { dotenv = \".env\" }, or write {} for the shell"
+                    .to_string(),
+            ),
+        ));
     }
     let table = value.table("a variable")?;
     let paths = |value: Value<'_>| value.one_or_more(|it| it.str().map(String::from));

@@ -88,7 +88,7 @@ pub fn validate_entries(plan: &Plan) -> Result<(), Invalid> {
     if !named.is_empty() && !plan.ensemble.read_only_mode {
         let problem = error!("read-only clients require servers with read-only mode")
             .hint("set `read_only_mode = true`");
-        return Err(plan_error(problem.into()));
+        return Err(plan_error(problem));
     }
     if let Some(client) = named.iter().find(|c| !(1..=plan.clients).contains(*c)) {
         return Err(plan_error(error!(

@@ -109,9 +109,7 @@ impl Branches {
         let point_us = self.points.front().map(|it| it.at_us);
         point_us.into_iter().chain(self.next_checkpoint_us()).min()
     }
-}
 
-impl Branches {
     /// Returns the time at which the clients start, which is the end of the warm-up in a run
     /// without programs. The result is valid only until the warm-up ends.
     pub fn clients_start(&self) -> Time {

@@ -1,8 +1,7 @@
 //! The failures that halt the event loop.
 
 use crate::environment::event_queue::Event;
-use zabsim_types::cause::Code;
-use zabsim_types::cause::Diagnosis;
+use zabsim_types::cause::{Code, Diagnosis};
 use zabsim_types::{Time, diagnosis};
 
 /// Maximum number of events at one instant of virtual time before the run counts as stuck. A normal

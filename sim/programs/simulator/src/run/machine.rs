@@ -7,8 +7,7 @@ pub use without_processes::*;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub use zabsim_programs::machine_problem::{report as report_problem, take as take_problem};
 
-use zabsim_types::cause::Code;
-use zabsim_types::cause::Diagnosis;
+use zabsim_types::cause::{Code, Diagnosis};
 
 /// Takes the problem that has disturbed the run on this thread, if any.
 pub(super) fn diagnose() -> Option<Diagnosis> {

@@ -229,8 +229,8 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
         }
         if let Some(name) = &host.shared_with {
             let owner = indexes.get(name.as_str()).map(|index| &programs[*index]);
-            let owner = owner
-                .ok_or_else(|| invalid("host", unknown_program_message(name, programs).into()))?;
+            let owner =
+                owner.ok_or_else(|| invalid("host", unknown_program_message(name, programs)))?;
             let is_alike = owner.copies == program.copies && owner.host.protected == host.protected;
             if !is_alike || owner.host.shared_with.is_some() {
                 let hint = match checks[index] {
@@ -248,12 +248,12 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
         if host.restart_on != RestartPolicy::Failure && program.restart_us.is_none() {
             let message =
                 error!("`restart_on` requires a restart delay").hint("add restart = \"1s\"");
-            return Err(invalid("restart_on", message.into()));
+            return Err(invalid("restart_on", message));
         }
         if !host.deliberate_exits.is_empty() && program.restart_us.is_none() {
             let message =
                 error!("`deliberate_exits` requires a restart delay").hint("add restart = \"1s\"");
-            return Err(invalid("deliberate_exits", message.into()));
+            return Err(invalid("deliberate_exits", message));
         }
         let repeats = matches!(
             host.restart_on,
@@ -262,9 +262,9 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
         if repeats && matches!(host.kind, Some(ProgramKind::Job | ProgramKind::Check)) {
             let message = error!("a job that restarts after success never finishes")
                 .hint("remove `restart_on`");
-            return Err(invalid("restart_on", message.into()));
+            return Err(invalid("restart_on", message));
         }
-        validate_host(host, &mut budget).map_err(|(key, message)| invalid(key, message.into()))?;
+        validate_host(host, &mut budget).map_err(|(key, message)| invalid(key, message))?;
         for (claim, options) in program.claims.iter().zip(&host.claims) {
             validate_claim(options, &claim.from, claim.until.is_some(), &mut budget)
                 .map_err(|message| invalid("claims", message))?;
@@ -276,10 +276,7 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
             } = expectation
                 && !indexes.contains_key(name.as_str())
             {
-                return Err(invalid(
-                    "expect",
-                    unknown_program_message(name, programs).into(),
-                ));
+                return Err(invalid("expect", unknown_program_message(name, programs)));
             }
         }
         let find = |name: &String| {
@@ -290,7 +287,7 @@ pub fn validate_programs(programs: &[ProgramSpec]) -> Result<(), InvalidProgram>
                     error!("{name} is a check, which starts last").hint("remove it from `after`"),
                 ));
             }
-            found.ok_or_else(|| invalid("after", unknown_program_message(name, programs).into()))
+            found.ok_or_else(|| invalid("after", unknown_program_message(name, programs)))
         };
         dependencies.push(host.after.iter().map(find).collect::<Result<Vec<_>, _>>()?);
     }

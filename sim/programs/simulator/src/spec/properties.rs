@@ -52,7 +52,7 @@ pub(super) fn validate_host(host: &HostOptions, budget: &mut PatternBudget) -> R
     if host.health_retries > 0 && host.health_interval_us().is_none() {
         let message =
             error!("`health_retries` requires a health check").hint("set `ready` to a command");
-        return Err(("ready", message.into()));
+        return Err(("ready", message));
     }
     for exit in &host.deliberate_exits {
         exit.validate(budget)

@@ -13,8 +13,7 @@ use crate::checks::replay::history::At;
 use crate::checks::{Check, Evidence, Finding, Skipped};
 use std::fmt;
 use zabsim_collections::Lookup;
-use zabsim_types::cause::Code;
-use zabsim_types::cause::{Diagnosis, without_copy_number};
+use zabsim_types::cause::{Code, Diagnosis, without_copy_number};
 use zabsim_types::facts::ClaimName;
 use zabsim_types::text::{quoted, short};
 use zabsim_types::{

@@ -6,12 +6,11 @@
 //! `claim.rs` in `zabsim-types` describes the design.
 
 use crate::record::trace::{Actor, Entry};
-use crate::simulator::ClientContext;
-use crate::simulator::Simulator;
 use crate::simulator::clients::Clients;
 use crate::simulator::recorder::Recorder;
 use crate::simulator::recorder::record_size;
 use crate::simulator::servers::Servers;
+use crate::simulator::{ClientContext, Simulator};
 use crate::spec::Plan;
 use std::sync::Arc;
 use zabsim_collections::SortedMap;
@@ -150,7 +149,6 @@ impl Clients {
 
     /// Removes one cause recorded by `begin_unaware_span`. The period ends with the last cause.
     pub(crate) fn end_unaware_span(&mut self, now: Time, who: &Claimant) {
-        let now = now;
         if let Some(span) = self.open_span(who) {
             span.active_causes -= 1;
             span.until = (span.active_causes == 0).then_some(now);

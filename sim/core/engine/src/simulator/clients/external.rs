@@ -12,10 +12,9 @@ use crate::environment::external::{
 };
 use crate::environment::host_event::HostOrder;
 use crate::environment::protocol::SaslRelay;
-use crate::simulator::ClientContext;
-use crate::simulator::Simulator;
 use crate::simulator::recorder::record_size;
 use crate::simulator::servers::Servers;
+use crate::simulator::{ClientContext, Simulator};
 use std::collections::VecDeque;
 use zabsim_collections::{Lookup, SortedMap};
 use zabsim_server::{ConnId, Monitor};
@@ -228,9 +227,7 @@ impl Clients {
     pub fn requested_clock_start_us(&self) -> Option<u64> {
         self.external.as_ref()?.settings.clock_start_us
     }
-}
 
-impl Clients {
     /// Whether the external clients' record has reached its size limit.
     pub fn is_record_full(&self) -> bool {
         let is_full =

@@ -3,10 +3,9 @@
 use crate::environment::client_process::DeferredEvent;
 use crate::environment::event_queue::Event;
 use crate::environment::event_queue::Queue;
-use crate::simulator::ClientContext;
-use crate::simulator::Simulator;
 use crate::simulator::clients::Clients;
 use crate::simulator::faults::Faults;
+use crate::simulator::{ClientContext, Simulator};
 use crate::spec::scripted_call;
 use zabsim_client::Input;
 use zabsim_types::Time;

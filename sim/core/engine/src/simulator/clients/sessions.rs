@@ -9,22 +9,20 @@ use crate::environment::executor::Outcome;
 use crate::environment::network::Net;
 use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
 use crate::record::trace::{Actor, Entry, ProcessEvent};
-use crate::simulator::ClientContext;
-use crate::simulator::Simulator;
 use crate::simulator::clients::Claimant;
 use crate::simulator::clients::ClientTrigger;
 use crate::simulator::clients::Clients;
 use crate::simulator::control::Control;
 use crate::simulator::recorder::Recorder;
 use crate::simulator::servers::Servers;
+use crate::simulator::{ClientContext, Simulator};
 use crate::spec::FIRST_SCRIPTED_CALL;
 use zabsim_client::{Command, Effect, Input, Outcome as CallOutcome};
 use zabsim_collections::CompactSort;
-use zabsim_types::Time;
 use zabsim_types::api_log::ApiEvent;
 use zabsim_types::{
     CallId, ClientFrame, ConnectRequest, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult, Reply,
-    ServerFrame, ServerId, SessionChange, SessionId, diagnosis,
+    ServerFrame, ServerId, SessionChange, SessionId, Time, diagnosis,
 };
 
 use crate::environment::clock::Clock;

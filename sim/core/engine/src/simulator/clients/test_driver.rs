@@ -9,7 +9,6 @@ use crate::environment::executor::{BoxFuture, Outcome, TEST_PROCESS, guarded};
 use crate::environment::network::{Item, LinkKind, Node};
 use crate::record::test_record::{TestCheck, TestRecord};
 use crate::record::trace::{Actor, Entry};
-use crate::simulator::ClientContext;
 use crate::simulator::clients::Clients;
 use crate::simulator::clients::test_requests::{
     Caller, Mailbox, TestChannel, TestRequest, TestResponse, executor_process,
@@ -17,7 +16,7 @@ use crate::simulator::clients::test_requests::{
 use crate::simulator::control::Control;
 use crate::simulator::faults::Faults;
 use crate::simulator::servers::Servers;
-use crate::simulator::{Ending, Simulator};
+use crate::simulator::{ClientContext, Ending, Simulator};
 use zabsim_client::Input;
 use zabsim_types::{ClientFrame, ServerId, Time, diagnosis};
 

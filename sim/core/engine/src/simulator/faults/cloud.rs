@@ -8,8 +8,7 @@ use crate::simulator::Injector;
 use crate::simulator::clients::Clients;
 use crate::simulator::faults::Faults;
 use crate::simulator::servers::Servers;
-use crate::spec::Plan;
-use crate::spec::Target;
+use crate::spec::{Plan, Target};
 use zabsim_types::run::Topic;
 use zabsim_types::text::rounded_duration;
 

@@ -5,9 +5,8 @@
 use super::{FaultContext, FaultOutcome};
 use crate::environment::disk::DiskFault;
 use crate::faults::damage_budget::{Damage, Decision};
-use crate::simulator::Injector;
-use crate::simulator::Simulator;
 use crate::simulator::servers::ServerOrder;
+use crate::simulator::{Injector, Simulator};
 use crate::spec::{Action, Target, Unsynced};
 use zabsim_types::recording::Lane;
 

@@ -105,7 +105,7 @@ fn written_bytes(op: &Op) -> usize {
 }
 
 impl Faults {
-    /// Whether [`Self::queue_if_overloaded`] can keep an arrival.
+    /// Whether [`Injector::queue_if_overloaded`] can keep an arrival.
     #[inline]
     pub(in crate::simulator) fn has_overload(&self) -> bool {
         !self.overloads.is_empty()

@@ -3,14 +3,12 @@
 
 use super::{FaultContext, NextStep, Order};
 use crate::faults::View;
-use crate::simulator::Injector;
-use crate::simulator::Simulator;
 use crate::simulator::faults::Faults;
 use crate::simulator::host_interface::HostSet;
 use crate::simulator::servers::ServerOrder;
 use crate::simulator::servers::Servers;
-use crate::spec::Plan;
-use crate::spec::{Action, PodChange, PodSettings, Target};
+use crate::simulator::{Injector, Simulator};
+use crate::spec::{Action, Plan, PodChange, PodSettings, Target};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::run::Topic;
 use zabsim_types::{Time, diagnosis};

@@ -2,8 +2,7 @@
 //! the servers first, then the programs.
 
 use super::{FaultContext, FaultOutcome};
-use crate::simulator::Injector;
-use crate::simulator::Simulator;
+use crate::simulator::{Injector, Simulator};
 use crate::spec::Target;
 use crate::spec::limits::PREEMPTION_BUDGET_US_MAX;
 use std::sync::Arc;

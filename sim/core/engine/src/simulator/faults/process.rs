@@ -3,11 +3,10 @@
 
 use super::{FaultContext, NextStep, Order, Period};
 use crate::environment::server_process::{PendingCrash, STAGES};
-use crate::simulator::Injector;
-use crate::simulator::Simulator;
 use crate::simulator::faults::Faults;
 use crate::simulator::servers::ServerOrder;
 use crate::simulator::servers::Servers;
+use crate::simulator::{Injector, Simulator};
 use crate::spec::{Action, Target, Unsynced, streams};
 use zabsim_types::Time;
 

@@ -6,11 +6,10 @@ use super::{FaultContext, FaultOutcome, Order, Undo};
 use crate::environment::host_event::{HostOrder, Impairment};
 use crate::environment::network::Node;
 use crate::faults::aimed::{CopyState, Situation};
-use crate::simulator::Injector;
-use crate::simulator::Simulator;
 use crate::simulator::clients::Clients;
 use crate::simulator::clients::ProgramChange;
 use crate::simulator::faults::Faults;
+use crate::simulator::{Injector, Simulator};
 use crate::spec::{ProgramFault, Target, Unsynced};
 use zabsim_types::text::duration;
 

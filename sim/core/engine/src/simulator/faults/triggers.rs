@@ -7,19 +7,17 @@ use crate::environment::network::Node;
 use crate::faults::{
     Ends, EventKind, ProtocolEvent, disk_event, note_name, note_peer, service_note_name, sync_marks,
 };
-use crate::simulator::Injector;
-use crate::simulator::Simulator;
 use crate::simulator::clients::ClientTrigger;
 use crate::simulator::clients::Clients;
 use crate::simulator::faults::Faults;
 use crate::simulator::recorder::Recorder;
+use crate::simulator::{Injector, Simulator};
 use crate::spec::{Aim, EventPattern, HostTarget, Target};
 use zabsim_server::Effect;
-use zabsim_types::ServerId;
-use zabsim_types::Time;
+use zabsim_types::{ServerId, Time};
 
 impl Faults {
-    /// Whether protocol events must be passed to [`Self::fire_triggers`].
+    /// Whether protocol events must be passed to [`Simulator::fire_triggers`].
     #[inline]
     pub fn observes_events(&self, recorder: &Recorder) -> bool {
         recorder.collects_landmarks() || self.nemesis.has_event_triggers()

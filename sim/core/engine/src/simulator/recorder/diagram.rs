@@ -31,7 +31,7 @@ impl Recorder {
             _ => (None, None),
         };
         let links = RecorderLinks {
-            net: net,
+            net,
             session_link,
             probe_link,
             servers: servers.len() as u32,

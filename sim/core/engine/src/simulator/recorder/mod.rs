@@ -175,9 +175,7 @@ impl Recorder {
     pub(super) fn finish_trace(self) -> (u64, Option<Vec<TraceLine>>) {
         self.trace.finish()
     }
-}
 
-impl Recorder {
     /// Adds a free-text timeline entry. Such an entry is only displayed, and no code interprets it.
     pub fn log_text(&mut self, now: Time, topic: Topic, who: impl ToString, text: String) {
         let entry = TimelineEntry::note(now, who.to_string(), topic, text);

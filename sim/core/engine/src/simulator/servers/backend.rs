@@ -6,11 +6,10 @@
 
 use crate::environment::network::{Arrival, Termination};
 use crate::environment::server_process::ServerProcess;
-use crate::simulator::Simulator;
-use crate::simulator::StepChecks;
 use crate::simulator::clients::Clients;
 use crate::simulator::host_interface::HostSet;
 use crate::simulator::servers::Servers;
+use crate::simulator::{Simulator, StepChecks};
 use crate::spec::{Action, Plan, Unsynced};
 use zabsim_types::recording::ServerState;
 use zabsim_types::run::{CheckReport, Finding};

@@ -10,12 +10,10 @@ use crate::environment::server_process::PendingCrash;
 use crate::faults::damage_budget::Damage;
 use crate::simulator::Simulator;
 use crate::simulator::checks::StepChecks;
-use crate::spec::Plan;
-use crate::spec::Unsynced;
+use crate::spec::{Plan, Unsynced};
 use zabsim_invariants::{Observed, ProgressEvent};
-use zabsim_types::ServerId;
-use zabsim_types::Time;
 use zabsim_types::run::Topic;
+use zabsim_types::{ServerId, Time};
 
 /// What a fault does to one server. A `u32` is the number of an injection.
 #[derive(Clone, Copy, Debug)]
@@ -95,9 +93,7 @@ impl Servers {
             crash.after_effects -= 1;
         }
     }
-}
 
-impl Servers {
     /// Reschedules a server's timers after its clock has jumped or changed its rate.
     fn adjust_timers(
         &mut self,

@@ -7,10 +7,9 @@ use crate::simulator::checks::StepChecks;
 use crate::simulator::recorder::Recorder;
 use crate::simulator::servers::Servers;
 use zab::Note;
-use zabsim_types::ServerId;
-use zabsim_types::Time;
 use zabsim_types::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
+use zabsim_types::{ServerId, Time};
 
 impl Servers {
     /// Stores a server's new role and adds it to the timeline.

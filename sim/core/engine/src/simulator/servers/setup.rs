@@ -26,9 +26,7 @@ impl Servers {
         };
         self.starting_tree = start;
     }
-}
 
-impl Servers {
     /// Makes the servers start from `start`. Call this before any server starts.
     pub(crate) fn start_from(&mut self, plan: &Plan, checks: &mut StepChecks, start: StartingTree) {
         self.set_starting_tree(Some(start));

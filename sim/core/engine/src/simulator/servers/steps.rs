@@ -16,16 +16,14 @@ use crate::simulator::Simulator;
 use crate::simulator::host_interface::HostSet;
 use crate::simulator::servers::Servers;
 use crate::simulator::servers::backend::Crash;
-use crate::spec::Plan;
-use crate::spec::{KUBELET_BACKOFF_US, KUBELET_FIRST_RESTART_US, Unsynced};
+use crate::spec::{KUBELET_BACKOFF_US, KUBELET_FIRST_RESTART_US, Plan, Unsynced};
 use std::collections::VecDeque;
 use zab::PeerId;
 use zabsim_invariants::Observed;
 use zabsim_server::{Effect, Input, Stage};
-use zabsim_types::Time;
-use zabsim_types::diagnosis;
 use zabsim_types::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
+use zabsim_types::{Time, diagnosis};
 
 impl Servers {
     /// Counts a failure of the server, and returns the time until its restart, in microseconds.

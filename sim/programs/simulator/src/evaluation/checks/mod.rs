@@ -1,4 +1,4 @@
-//! The checks of programs. ARCHITECTURE.md explains how to add one.
+//! The checks of programs. `check.rs` explains how to add one.
 
 pub(crate) mod hints;
 pub(crate) mod holders;

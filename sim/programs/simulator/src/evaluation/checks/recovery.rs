@@ -8,8 +8,7 @@ use zabsim_engine::spec::{
     Hint, HintLevel, Inference, InferredProperty, Loss, Omission, Signal, reference,
 };
 use zabsim_types::Time;
-use zabsim_types::cause::Code;
-use zabsim_types::cause::Diagnosis;
+use zabsim_types::cause::{Code, Diagnosis};
 use zabsim_types::facts::ClaimName;
 use zabsim_types::run::{CheckReport, Class, Finding};
 use zabsim_types::text::{quoted, rounded_duration, short};

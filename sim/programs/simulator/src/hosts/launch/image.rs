@@ -73,8 +73,8 @@ pub(crate) fn configure(
     // The image could be opened when the scenario was loaded.
     let (image, command) = resolve(settings, expand)
         .inspect_err(|error| {
-            let hint = error.hint.as_deref().unwrap_or_default();
-            machine_problem::report(&format!("{}; {hint}", error.message));
+            let hint = error.hint.iter().map(|hint| format!("; {hint}"));
+            machine_problem::report(&(error.message.clone() + &String::from_iter(hint)));
         })
         .map_err(|error| io::Error::other(error.message))?;
     let (config, launch, options) = (&image.config, &mut host.launch, &mut host.options);

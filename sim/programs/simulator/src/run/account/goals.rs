@@ -11,8 +11,7 @@ use zabsim_engine::account::{Activity, Gap, Severity};
 use zabsim_engine::environment::external::RecordedInputs;
 use zabsim_engine::spec::Plan;
 use zabsim_types::HistoryEvent;
-use zabsim_types::cause::Cause;
-use zabsim_types::cause::Code;
+use zabsim_types::cause::{Cause, Code};
 use zabsim_types::run::RunReport;
 
 /// The parts of a test that determine its goals.

@@ -15,12 +15,11 @@ use crate::environment::client_process::ExternalClient;
 use crate::environment::external::{ConnectionId, ExternalOutput};
 use crate::environment::network::{Arrival, Item, LinkKind, Node, Termination};
 use crate::record::trace::Entry;
-use crate::simulator::ClientContext;
-use crate::simulator::Simulator;
 use crate::simulator::clients::ClientTrigger;
 use crate::simulator::clients::Clients;
 use crate::simulator::clients::sessions::actor_of;
 use crate::simulator::recorder::record_size;
+use crate::simulator::{ClientContext, Simulator};
 use std::collections::VecDeque;
 use zabsim_client::{Effect, Input, Outcome};
 use zabsim_types::{

@@ -7,8 +7,7 @@ use crate::environment::host_event::HostEvent;
 use crate::record::trace::describe_program_event;
 use crate::simulator::clients::Clients;
 use zabsim_collections::CompactSort;
-use zabsim_types::cause::Code;
-use zabsim_types::cause::{Cause, Diagnosis, LastOutput, without_copy_number};
+use zabsim_types::cause::{Cause, Code, Diagnosis, LastOutput, without_copy_number};
 use zabsim_types::run::{CheckKind, Class, Finding, Role, Verdict};
 use zabsim_types::{Time, normalized};
 

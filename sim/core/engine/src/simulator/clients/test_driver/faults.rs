@@ -1,10 +1,9 @@
 //! Injects the faults that a test's code requests.
 
 use crate::environment::external::Injected;
-use crate::simulator::ClientContext;
-use crate::simulator::Simulator;
 use crate::simulator::clients::Clients;
 use crate::simulator::clients::test_requests::Caller;
+use crate::simulator::{ClientContext, Simulator};
 use crate::spec::{Action, ProgramFault, TEST_FAULT_PREFIX};
 use zabsim_client::Client;
 use zabsim_types::ServerId;

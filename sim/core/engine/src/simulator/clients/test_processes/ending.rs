@@ -8,13 +8,11 @@
 use crate::record::holders::{Holders, Resource};
 use crate::record::test_record::TestCheck;
 use crate::record::waits::Wait;
-use crate::simulator::ClientContext;
-use crate::simulator::Simulator;
 use crate::simulator::clients::Clients;
 use crate::simulator::faults::Faults;
 use crate::simulator::recorder::Recorder;
-use crate::spec::Plan;
-use crate::spec::Signal;
+use crate::simulator::{ClientContext, Simulator};
+use crate::spec::{Plan, Signal};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::facts::ClaimName;
 use zabsim_types::phrases::CLAUSE_SEPARATOR;

@@ -3,14 +3,12 @@
 
 use crate::faults::Ends;
 use crate::faults::aimed::{Aimer, CopyState, Site, Situation};
-use crate::simulator::ClientContext;
-use crate::simulator::Simulator;
 use crate::simulator::clients::Clients;
 use crate::simulator::clients::claims::{Claimant, Terms};
 use crate::simulator::faults::Faults;
 use crate::simulator::recorder::Recorder;
-use crate::spec::Plan;
-use crate::spec::{Aim, EventPattern, FaultSelection, Trigger};
+use crate::simulator::{ClientContext, Simulator};
+use crate::spec::{Aim, EventPattern, FaultSelection, Plan, Trigger};
 use std::sync::Arc;
 use zabsim_client::Effect;
 use zabsim_types::{ClaimEnd, SessionChange};
