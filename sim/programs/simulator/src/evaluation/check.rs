@@ -10,7 +10,7 @@
 //!    `model/core/types/src/cause/code.rs`. The code and the fields (`with`) form the fingerprint,
 //!    so they must not vary with the seed. `about_host` lets `explain` select events.
 //! 3. Add the module to `evaluation/checks/mod.rs`, and its `CHECK` to `OF_TESTS`. Test it in
-//!    `tests/tests/acceptance/programs`, and update the generated files (`docs/internals/testing.md`).
+//!    `tests/tests/acceptance/programs`, and update the generated files.
 
 use super::index::Index;
 use super::index::activity::Activity;

@@ -36,22 +36,73 @@ use crate::environment::disk::DiskFault;
 use crate::environment::event_queue::Event;
 use crate::environment::external::Injected;
 use crate::environment::host_event::CloudFault;
+use crate::environment::host_event::NetworkOrder;
+use crate::environment::network::Arrival;
 use crate::environment::network::Node;
+use crate::environment::program::Program;
 use crate::faults::Ends;
 use crate::record::trace::{Actor, Entry, FaultStage};
 use crate::simulator::Inspector;
+use crate::spec::Unsynced;
 use crate::spec::{Action, Fault, Plan, TEST_US_MAX, Trigger};
 use clients::Disruption;
 use network::Flap;
-pub(super) use orders::Order;
 use periods::Period;
 pub(super) use state::Faults;
+use zabsim_types::Time;
+use zabsim_types::cause::Diagnosis;
 use zabsim_types::recording::Lane;
 use zabsim_types::run::{FaultRecord, RefusalRecord, TimelineEntry, Topic};
 use zabsim_types::timeline::TimelineEvent;
 
 /// How long a test's processes meet a fault that would outlast the test, in microseconds.
 const ENDLESS_FAULT_US: u64 = 60_000_000;
+
+/// A change that a fault needs. Each `usize` is a zero-based index.
+#[expect(
+    private_interfaces,
+    reason = "only this directory creates and performs orders"
+)]
+pub(super) enum Order {
+    Server(usize, ServerOrder),
+    Client(usize, ClientOrder),
+    Program(usize, ProgramChange),
+    /// Applies the start or the end of a partition to the paths between a test's processes.
+    Nodes(NetworkOrder<'static>),
+    /// Crashes a server for the plan's `fault`, after it has performed `after_effects` more effects.
+    Crash {
+        fault: usize,
+        server: usize,
+        after_effects: u32,
+        unsynced: Unsynced,
+    },
+    /// Gives a server a new address, and notifies the programs.
+    Move(usize),
+    /// Passes a frame to a server that was overloaded, and then starts to handle the next one.
+    Serve(Arrival),
+    /// Stops all servers, and gives them new disks.
+    ReplaceEnsemble(replacement::Replacement),
+    /// Continues the rollout or eviction with this injection number.
+    StopNextServers(usize, pods::Disruption),
+    /// Makes the servers whose pods exist the members, if a rollout has removed any.
+    AdoptPods,
+    FailDeployment(Box<Diagnosis>),
+    StartOperator(Program),
+    /// Lets the checks of claims expect that sessions expire without a warning.
+    ExpectEarlyExpiries,
+    CloseDuplicate(u32),
+    Schedule(Time, Event),
+    /// Schedules the plan's scripted operation with this index.
+    ScheduleOp(Time, usize),
+    /// Fires the plan's fault with this index.
+    Fire(usize, Ends),
+    /// Ends the injection with this number.
+    End(usize),
+    /// Reverts one effect of the injection with this number.
+    Revert(u32, Undo),
+    /// Restores the hosts and starts the servers, after a `heal` fault has ended all others.
+    Recover,
+}
 
 /// One injection of a fault.
 #[derive(Debug)]
@@ -80,7 +131,7 @@ enum NextStep {
     /// A new ensemble, which waits for the end of a server's step.
     Replacement(replacement::Replacement),
     /// The program of an operator that is about to connect.
-    Operator(crate::environment::program::Program),
+    Operator(Program),
     /// The next change of the flapping links.
     Flap,
     /// The turn of the server with this index in a rolling restart.

@@ -3,67 +3,14 @@
 //! An [`Injector`] can only read them, so it returns *orders*. The simulator performs each order to
 //! completion before the next. An order can trigger another fault, whose orders then come first.
 
-use super::pods::Disruption;
-use super::replacement::Replacement;
-use super::{FaultOutcome, Injector, Undo};
+use super::Order;
+use super::{FaultOutcome, Injector};
 use crate::environment::event_queue::Event;
 use crate::environment::external::Injected;
 use crate::environment::host_event::{HostOrder, NetworkOrder};
-use crate::environment::network::Arrival;
-use crate::environment::program::Program;
 use crate::faults::{Ends, RETRY_US};
 use crate::simulator::Simulator;
-use crate::simulator::clients::{ClientOrder, ProgramChange};
-use crate::simulator::servers::ServerOrder;
 use crate::spec::{Action, ProgramFault, Unsynced};
-use zabsim_types::Time;
-use zabsim_types::cause::Diagnosis;
-
-/// A change that a fault needs. Each `usize` is a zero-based index.
-#[expect(
-    private_interfaces,
-    reason = "only this directory creates and performs orders"
-)]
-pub(in crate::simulator) enum Order {
-    Server(usize, ServerOrder),
-    Client(usize, ClientOrder),
-    Program(usize, ProgramChange),
-    /// Applies the start or the end of a partition to the paths between a test's processes.
-    Nodes(NetworkOrder<'static>),
-    /// Crashes a server for the plan's `fault`, after it has performed `after_effects` more effects.
-    Crash {
-        fault: usize,
-        server: usize,
-        after_effects: u32,
-        unsynced: Unsynced,
-    },
-    /// Gives a server a new address, and notifies the programs.
-    Move(usize),
-    /// Passes a frame to a server that was overloaded, and then starts to handle the next one.
-    Serve(Arrival),
-    /// Stops all servers, and gives them new disks.
-    ReplaceEnsemble(Replacement),
-    /// Continues the rollout or eviction with this injection number.
-    StopNextServers(usize, Disruption),
-    /// Makes the servers whose pods exist the members, if a rollout has removed any.
-    AdoptPods,
-    FailDeployment(Box<Diagnosis>),
-    StartOperator(Program),
-    /// Lets the checks of claims expect that sessions expire without a warning.
-    ExpectEarlyExpiries,
-    CloseDuplicate(u32),
-    Schedule(Time, Event),
-    /// Schedules the plan's scripted operation with this index.
-    ScheduleOp(Time, usize),
-    /// Fires the plan's fault with this index.
-    Fire(usize, Ends),
-    /// Ends the injection with this number.
-    End(usize),
-    /// Reverts one effect of the injection with this number.
-    Revert(u32, Undo),
-    /// Restores the hosts and starts the servers, after a `heal` fault has ended all others.
-    Recover,
-}
 
 impl Simulator {
     /// Calls `handler`, and then performs the orders that it has given.
