@@ -16,7 +16,7 @@
 //!
 //! let step = prop_oneof![Just(Step::Read), strategy::faults().prop_map(Step::Inject)];
 //! let steps = prop::collection::vec(step, 1..5);
-//! strategy::simulate(1..=3, strategy::ensembles(), steps, |sim, steps| async move {
+//! strategy::check(1..=3, strategy::ensembles(), steps, |sim, steps| async move {
 //!     let client = sim.connect().await;
 //!     for step in steps {
 //!         match step {
@@ -24,7 +24,6 @@
 //!             Step::Inject(fault) => fault.inject(&sim).await,
 //!         }
 //!     }
-//!     Ok(())
 //!     Ok(())
 //! });
 //! ```
