@@ -18,10 +18,9 @@ PROBES = {
         "path with a bad escape: requests",
         "path with braces: requests",
     ],
-    "zabsim keeps the case of a header's name, and trims the space before an empty value.": [
+    "zabsim keeps the case of a header's name.": [
         "replaced defaults: last headers",
         "lowercase header: last headers",
-        "empty header: last headers",
     ],
     "A probe's own Connection header replaces `close`. The kubelet sends both.": [
         "Connection header: last headers",
