@@ -158,7 +158,7 @@ impl<'a> Pool<'a> {
             let call = |it: &mut Worker| it.call(&request, limit, Some(stop));
             let outcome = self.call(slot, call);
             let name = &config.scenarios[scenario].name;
-            let result = match outcome.map_err(|it| error!("{name}, seed {seed}: {it}"))? {
+            let result = match outcome.map_err(|error| error!("{name}, seed {seed}: {error}"))? {
                 Outcome::Response(Response::Run(result)) => *result,
                 Outcome::Response(other) => {
                     return Err(error!("unexpected response from a worker: {other:?}"));

@@ -13,6 +13,7 @@ use zabsim_driver::outputs::{self, Kind};
 use zabsim_reports::{junit, render_campaign_briefly, render_campaign_with, typed};
 use zabsim_runner::run::shell_word;
 use zabsim_store::read_bounded;
+use zabsim_store::summary::SUMMARY_BYTES_MAX;
 use zabsim_types::campaign::Summary;
 use zabsim_types::insights::{FailureCause, Insights, OtherFailure, PropertyCounts};
 use zabsim_types::run::Verdict;
@@ -110,9 +111,7 @@ pub fn read_after(dir: &Path) -> Vec<String> {
 
 /// Reads the `summary.json` of any release.
 pub(super) fn read_summary(file: &Path) -> Result<(Summary, SummaryAdditions), Error> {
-    /// A summary needs some kilobytes for each failure.
-    const BYTES_MAX: u64 = 64 << 20;
-    let text = read_bounded(file, BYTES_MAX, "campaign summary")?;
+    let text = read_bounded(file, SUMMARY_BYTES_MAX, "campaign summary")?;
     let invalid = |error| error!("invalid campaign summary: {error}");
     Ok((
         serde_json::from_str(&text).map_err(invalid)?,

@@ -261,7 +261,7 @@ pub fn run_as(
     let resolved = (generated.has_processes() && !is_simulated).then(|| generated.resolve());
     context.machine_problem = resolved
         .as_ref()
-        .and_then(|it| it.as_ref().err().map(ToString::to_string));
+        .and_then(|result| result.as_ref().err().map(ToString::to_string));
     let (resolved, secrets) = resolved.and_then(Result::ok).unzip();
     context.secrets = secrets.filter(|_| !is_unmasked);
     context.accepted.clone_from(&scenario.accepted);

@@ -263,6 +263,7 @@ fn regression_path(into: &Path, name: &str) -> Result<PathBuf, Error> {
             error!("invalid regression name \"{name}\"").hint("use only letters, digits, - and _")
         );
     }
-    std::fs::create_dir_all(into).map_err(|it| error!("cannot create {}: {it}", into.display()))?;
+    std::fs::create_dir_all(into)
+        .map_err(|error| error!("cannot create {}: {error}", into.display()))?;
     Ok(into.join(format!("{name}.toml")))
 }

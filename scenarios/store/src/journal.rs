@@ -5,8 +5,11 @@ use serde_json::{Value, json};
 
 /// Moves a line's `extras` to their current places. Leaves invalid data for the parser to reject.
 pub fn move_extras(line: &mut Value) {
-    let content = line.as_object_mut().and_then(|it| it.values_mut().next());
-    let Some(Value::Object(fields)) = content.filter(|it| it["extras"].is_object()) else {
+    let content = line
+        .as_object_mut()
+        .and_then(|object| object.values_mut().next());
+    let Some(Value::Object(fields)) = content.filter(|content| content["extras"].is_object())
+    else {
         return;
     };
     let Some(Value::Object(extras)) = fields.remove("extras") else {
@@ -30,7 +33,7 @@ fn claim_downtime(mut claims: Value) -> Value {
     for gap in claims
         .as_object_mut()
         .into_iter()
-        .flat_map(|it| it.values_mut())
+        .flat_map(|object| object.values_mut())
     {
         *gap = json!({ "longest_ms": gap.take() });
     }

@@ -11,7 +11,7 @@ pub const SUMMARY_BYTES_MAX: u64 = 64 << 20;
 
 /// Reads the `summary.json` of any release.
 pub fn read_summary(file: &Path) -> Result<Summary, Error> {
-    let with_file_name = |reason: Error| error!("{}: {reason}", file.display());
+    let with_file_name = |reason: Error| reason.within(file.display());
     let text = read_bounded(file, SUMMARY_BYTES_MAX, "summary").map_err(with_file_name)?;
     let value = json::document(&text)
         .map_err(|error| with_file_name(error!("invalid campaign summary: {error}")))?;

@@ -18,15 +18,15 @@ macro_rules! error {
     };
 }
 
-/// A problem that keeps zabsim from doing what the user has asked for. A failure of the tested
+/// A problem that keeps zabsim from completing a command or a test. A failure of the tested
 /// system is a [`Finding`](crate::run::Finding) instead.
 ///
 /// It displays as the message, followed by a `hint:` line if it has a hint.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Error {
-    /// What is wrong, and where.
+    /// The problem and its location.
     pub message: String,
-    /// What the user can do about it, or `None` if only the command's help applies.
+    /// The remedy, or `None` if only the command's help applies.
     pub hint: Option<String>,
     /// The exit code of a command that ends with this error.
     pub exit_code: u8,

@@ -34,7 +34,7 @@ pub(super) struct CargoFailure {
 pub(super) fn read_record(file: &Path) -> Result<Record, Error> {
     read_bounded(file, BYTES_MAX, "script")
         .and_then(|it| Record::parse(&it))
-        .map_err(|it| error!("{}: {it}", file.display()))
+        .map_err(|error| error!("{}: {error}", file.display()))
 }
 
 /// Returns a path that also works in the test's working directory.
@@ -81,7 +81,7 @@ impl CargoFailure {
         };
         (smallest.test, smallest.aimed) = (record.test.clone(), None);
         let package =
-            Package::find(&record.test).map_err(|it| error!("{}: {it}", file.display()))?;
+            Package::find(&record.test).map_err(|error| error!("{}: {error}", file.display()))?;
         output.progress(&format!(
             "building and running the test {} of {}",
             record.test.name, record.test.package

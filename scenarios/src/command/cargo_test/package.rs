@@ -89,7 +89,7 @@ fn execute(command: &mut Command) -> Result<Output, Error> {
     command
         .stdin(Stdio::null())
         .output()
-        .map_err(|it| error!("cannot start cargo: {it}").hint("add it to the PATH"))
+        .map_err(|error| error!("cannot start cargo: {error}").hint("add it to the PATH"))
 }
 
 fn last_lines(bytes: &[u8]) -> String {

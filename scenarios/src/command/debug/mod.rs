@@ -69,7 +69,7 @@ pub(super) fn debug(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             // Cargo runs a test in its package's directory, and the programs' paths may rely on that.
             saved.file = absolute(&saved.file)?.into();
             std::env::set_current_dir(directory)
-                .map_err(|it| error!("{}: {it}", directory.display()))?;
+                .map_err(|error| error!("{}: {error}", directory.display()))?;
         }
         saved.require_scenario()?;
     }

@@ -186,8 +186,8 @@ pub fn legacy_header_describes(scenario: &str, fingerprint: &Fingerprint) -> boo
     let code = Cause::parse(&fingerprint.shape).map(|cause| cause.code);
     if let Some(shape) = remark(scenario, CAUSE_REMARK) {
         // Earlier releases included the phase, and selected a program's error by other rules.
-        let old = Cause::parse(shape).filter(|it| {
-            has_program_error(&fingerprint.check, it) || it.code == Code::ForbiddenLine
+        let old = Cause::parse(shape).filter(|cause| {
+            has_program_error(&fingerprint.check, cause) || cause.code == Code::ForbiddenLine
         });
         let labeled = Fingerprint {
             shape: shape.into(),

@@ -91,7 +91,7 @@ fn translate_bank(
         Some(initial) => {
             let Some(reported) = parse_balances(initial, &mut accounts) else {
                 let message = error!("invalid initial value `{}` for a bank", brief(initial))
-                    .hint("pass a map of balances, such as {0 100, 1 100}".to_string());
+                    .hint("pass a map of balances, such as {0 100, 1 100}");
                 return Err(InputError::new(0, message));
             };
             let mut balances = vec![0; accounts.count()];

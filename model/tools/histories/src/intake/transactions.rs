@@ -64,7 +64,7 @@ pub(super) fn registers(
                 "invalid initial value `{}` for a multi-register",
                 brief(other)
             )
-            .hint("pass a map, such as {:x 0, :y 0}".to_string());
+            .hint("pass a map, such as {:x 0, :y 0}");
             return Err(InputError::new(0, what));
         }
     };

@@ -40,7 +40,7 @@ pub fn text(case: &Case) -> String {
 pub fn follow(test: &Case, call: &TestCall, text: &str, saved: &Path) -> Result<Case, Error> {
     if text == SAVED {
         let record = store::read_record(&saved.join(SCRIPT_FILE))
-            .map_err(|it| error!("it needs the saved run: {it}"))?;
+            .map_err(|error| error!("it needs the saved run: {error}"))?;
         let may_be_the_call = record.test.call == call.call || !record.test.failed_calls.is_empty();
         return match record.test.location == call.location && may_be_the_call {
             true => test.with_script(&record.script),

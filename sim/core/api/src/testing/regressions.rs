@@ -41,8 +41,9 @@ pub(super) fn select(call: &TestCall, test: &Case) -> Result<Vec<(PathBuf, Case)
     for (file, record) in store::regressions(call)? {
         let file = store::relative_to_working_dir(&file);
         let name = file.display().to_string();
-        let case = fit(record, call, test)
-            .map_err(|it| error!("{name} does not fit the test: {it}").hint("edit or delete it"))?;
+        let case = fit(record, call, test).map_err(|error| {
+            error!("{name} does not fit the test: {error}").hint("edit or delete it")
+        })?;
         USES.with_borrow_mut(|uses| *uses.0.entry(name).or_default() |= case.is_some());
         selected.extend(case.map(|it| (file, it)));
     }

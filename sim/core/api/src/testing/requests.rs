@@ -78,5 +78,5 @@ fn case_of(record: &Record, test: &Case) -> Result<Case, Error> {
         }
         _ => test.with_script(&record.script),
     };
-    case.map_err(|it| error!("the faults no longer fit the test: {it}"))
+    case.map_err(|error| error!("the faults no longer fit the test: {error}"))
 }

@@ -52,7 +52,7 @@ pub fn or_fail<T>(result: Result<T, impl std::fmt::Display>) -> T {
 pub(super) fn scripted(test: &Case, script: Option<&Script>) -> Result<Case, Error> {
     script
         .map_or(Ok(test.clone()), |it| test.with_script(it))
-        .map_err(|it| error!("invalid script: {it}"))
+        .map_err(|error| error!("invalid script: {error}"))
 }
 
 impl Session<'_> {
@@ -157,7 +157,7 @@ impl Session<'_> {
             .ok_or(error!("{variable} requires {SEED_VARIABLE}"))?;
         let saved = reporter.address(seed, None).directory.unwrap_or_default();
         let case = branch::follow(test, &reporter.test, text, &saved)
-            .map_err(|it| error!("invalid {variable}: {it}"))?;
+            .map_err(|error| error!("invalid {variable}: {error}"))?;
         for target in case.goals.iter().map(|it| &it.target) {
             if !case
                 .programs()
@@ -176,7 +176,7 @@ impl Session<'_> {
         for (file, case) in regressions::select(&reporter.test, &self.test)? {
             let selection = Selection::chosen(case.seed..=case.seed);
             let result = self.run_set(reporter, &case, &selection, Source::Regression(&file));
-            result.map_err(|it| error!("the regression {} fails\n{it}", file.display()))?;
+            result.map_err(|error| error!("the regression {} fails\n{error}", file.display()))?;
         }
         Ok(())
     }

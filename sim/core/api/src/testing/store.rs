@@ -49,7 +49,7 @@ pub(super) fn directory(test: &TestCall, run: &str) -> Option<PathBuf> {
 pub(super) fn read_record(file: &Path) -> Result<Record, Error> {
     let text = fs::read_to_string(file).map_err(|error| error!("{error}"));
     text.and_then(|it| Record::parse(&it))
-        .map_err(|it| error!("{}: {it}", file.display()))
+        .map_err(|error| error!("{}: {error}", file.display()))
 }
 
 /// Returns the adopted regressions of the test's function, in the order of their files.
@@ -57,7 +57,7 @@ pub(super) fn regressions(test: &TestCall) -> Result<Vec<(PathBuf, Record)>, Err
     let directory = Path::new(&env_var("CARGO_MANIFEST_DIR").unwrap_or_default()).join(REGRESSIONS);
     let entries = match fs::read_dir(&directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        entries => entries.map_err(|it| error!("{}: {it}", directory.display()))?,
+        entries => entries.map_err(|error| error!("{}: {error}", directory.display()))?,
     };
     let mut found = Vec::<(PathBuf, Record)>::new();
     for file in entries.flatten().map(|it| it.path()) {

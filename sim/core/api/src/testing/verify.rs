@@ -84,7 +84,7 @@ pub(super) fn verify(
     }
     let case = match &saved.branch {
         Some(text) => &branch::follow(test, call, text, directory)
-            .map_err(|it| error!("invalid saved branch: {it}"))?,
+            .map_err(|error| error!("invalid saved branch: {error}"))?,
         None => test,
     };
     let case = case

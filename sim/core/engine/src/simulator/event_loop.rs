@@ -163,7 +163,8 @@ impl Simulator {
             .net
             .arrive(&mut self.queue, self.now, link, direction, alive);
         let arrival = match self.faults.has_overload() {
-            true => arrival.and_then(|it| self.inject(|injector| injector.queue_if_overloaded(it))),
+            true => arrival
+                .and_then(|arrival| self.inject(|injector| injector.queue_if_overloaded(arrival))),
             false => arrival,
         };
         if let Some(arrival) = arrival {

@@ -121,7 +121,7 @@ impl RunDirectory {
         let emptied = empty_directory(&self.path);
         emptied
             .map_err(|error| error!("cannot empty {}: {error}", self.path.display()))
-            .inspect_err(|it| machine_problem::report(&it.to_string()))?;
+            .inspect_err(|error| machine_problem::report(&error.to_string()))?;
         Ok(Arc::clone(self))
     }
 

@@ -12,7 +12,7 @@ use crate::spec::Unsynced;
 use zabsim_client::Input;
 use zabsim_types::{ClientFrame, ProgramId, ServerId, SessionId};
 
-/// What a fault does to one client.
+/// The effect of a fault on one client.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::simulator) enum ClientOrder {
     Crash,
@@ -28,7 +28,7 @@ pub(in crate::simulator) enum ClientOrder {
     Unstall,
 }
 
-/// What a fault does to one program.
+/// The effect of a fault on one program.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::simulator) enum ProgramChange {
     /// Kills the program. Its machine crashes too, unless `unsynced` is `Kept`.

@@ -8,7 +8,7 @@ use crate::environment::event_queue::Event;
 use crate::environment::executor::{BoxFuture, Outcome, TEST_PROCESS, guarded};
 use crate::environment::network::{Item, LinkKind, Node};
 use crate::record::test_record::{TestCheck, TestRecord};
-use crate::record::trace::{Actor, Entry};
+use crate::record::trace::Entry;
 use crate::simulator::clients::Clients;
 use crate::simulator::clients::test_requests::{
     Caller, Mailbox, TestChannel, TestRequest, TestResponse, executor_process,
@@ -402,7 +402,7 @@ impl ClientContext<'_> {
         link: u32,
         input: Input,
     ) {
-        let actor = Actor::Client(self.clients[client].id.0);
+        let actor = super::sessions::actor_of(client);
         self.observer().record(actor, &Entry::ClientInput(&input));
         self.clients.raw_connections[&link].put(input);
         self.clients.has_runnable_tasks = true;

@@ -150,7 +150,8 @@ impl Injector<'_> {
             };
             let machines = BTreeSet::from_iter(selected.iter().copied().map(machine));
             selected.extend(
-                (0..self.clients.programs().len()).filter(|it| machines.contains(&machine(*it))),
+                (0..self.clients.programs().len())
+                    .filter(|program| machines.contains(&machine(*program))),
             );
         }
         selected

@@ -122,8 +122,8 @@ impl Faults {
     pub(super) fn overloaded_servers(&self) -> impl Iterator<Item = usize> {
         let overloads = self.overloads.iter();
         overloads
-            .filter(|it| !it.1.limits.is_empty())
-            .map(|it| *it.0)
+            .filter(|(_, overload)| !overload.limits.is_empty())
+            .map(|(server, _)| *server)
     }
 }
 

@@ -72,14 +72,14 @@ impl Servers {
 
     /// Iterates over the servers, except those that are not meant to run.
     fn existing_servers(&self) -> impl Iterator<Item = usize> {
-        (0..self.len()).filter(|it| !self[*it].stays_broken)
+        (0..self.len()).filter(|server| !self[*server].stays_broken)
     }
 
     /// Returns the first server whose pod is not ready, if any.
     pub fn first_unready_server(&self, hosts: Option<&dyn HostSet>) -> Option<usize> {
         self.server_pod(hosts, 0)?;
         self.existing_servers()
-            .find(|it| !self.is_available(hosts, *it))
+            .find(|server| !self.is_available(hosts, *server))
     }
 
     /// Returns the time after the faults in which the servers' pods must become ready, in
@@ -103,8 +103,10 @@ impl Faults {
     /// only when that is 0, or has not changed for [`TURN_US_MAX`].
     pub fn pending_turns(&self, plan: &Plan, hosts: Option<&dyn HostSet>) -> usize {
         let is_scripted = |injection: u32| self.applies_upgrade(plan, self.fault_of(injection));
-        let servers = self.next_steps.iter().map(|it| match it.1 {
-            NextStep::Disruption(servers) if is_scripted(*it.0 as u32) => servers.remaining.len(),
+        let servers = self.next_steps.iter().map(|(injection, step)| match step {
+            NextStep::Disruption(servers) if is_scripted(*injection as u32) => {
+                servers.remaining.len()
+            }
             _ => 0,
         });
         let programs = hosts.iter().flat_map(|hosts| hosts.queued_restarts());
@@ -225,8 +227,8 @@ impl Injector<'_> {
                     *own == it && self.servers[it].incarnation < *incarnation
                 })
             };
-            let unavailable = (0..self.servers.len()).filter(|it| {
-                is_stopping(*it) || !self.servers.is_available(self.hosts.as_deref(), *it)
+            let unavailable = (0..self.servers.len()).filter(|other| {
+                is_stopping(*other) || !self.servers.is_available(self.hosts.as_deref(), *other)
             });
             if budget.is_some_and(|it| unavailable.count() >= it as usize) {
                 break;
@@ -294,9 +296,10 @@ impl Injector<'_> {
         let out = self.servers.iter().enumerate().filter(|(server, it)| {
             voters.contains(&it.id) && (it.stays_broken || !is_present(server))
         });
-        let names =
-            Vec::from_iter(out.map(|it| self.servers.pod_name(self.hosts.as_deref(), it.0)))
-                .join(", ");
+        let names = Vec::from_iter(
+            out.map(|(server, _)| self.servers.pod_name(self.hosts.as_deref(), server)),
+        )
+        .join(", ");
         let actor = if is_eviction {
             "an eviction"
         } else {

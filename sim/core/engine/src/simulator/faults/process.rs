@@ -22,10 +22,12 @@ impl Faults {
     /// a damaged disk may be unable to vote, so it does not count.
     fn has_quorum_if(&self, servers: &Servers, server: usize, is_up: bool) -> bool {
         let changed = servers[server].id;
-        let up = servers.iter().filter(|it| match it.id == changed {
-            true => is_up,
-            false => it.is_up() && it.crash.is_none(),
-        });
+        let up = servers
+            .iter()
+            .filter(|process| match process.id == changed {
+                true => is_up,
+                false => process.is_up() && process.crash.is_none(),
+            });
         let intact = up
             .map(|server| server.id)
             .filter(|id| !self.damage_budget.is_damaged(*id));

@@ -43,7 +43,7 @@ impl Faults {
         };
         let mut waiting = self.nemesis.program_triggers(now, matches);
         waiting.retain(|(_, filter)| {
-            (filter.as_ref()).is_none_or(|it| it.members().into_iter().any(selects))
+            (filter.as_ref()).is_none_or(|target| target.members().into_iter().any(selects))
         });
         let faults = waiting.into_iter().map(|(fault, _)| fault);
         (faults.filter(|fault| self.nemesis.count_trigger(*fault))).collect()
@@ -53,7 +53,12 @@ impl Faults {
 impl Injector<'_> {
     /// Fires the fault with this label, which the program at this index has triggered.
     pub(in crate::simulator) fn fire_program_trigger(&mut self, program: usize, label: &str) {
-        if let Some(fault) = self.plan.faults.iter().rposition(|it| it.label == label) {
+        if let Some(fault) = self
+            .plan
+            .faults
+            .iter()
+            .rposition(|fault| fault.label == label)
+        {
             let ends = Ends {
                 program: Some(program),
                 ..Ends::default()

@@ -225,7 +225,7 @@ impl Observer<'_> {
             self.clients
                 .programs()
                 .iter()
-                .map(|it| it.name().to_string()),
+                .map(|program| program.name().to_string()),
         );
         period_us.contains(&at_us).then_some(Landmark {
             site,
@@ -233,7 +233,9 @@ impl Observer<'_> {
             at_us,
             // Hosts run ahead of the simulator, so estimate the number from the time.
             events_before: self.recorder.trace.events().saturating_mul(at.0) / self.now.0.max(1),
-            process: self.servers.process_on(hosts.position(|it| it == host)?),
+            process: self
+                .servers
+                .process_on(hosts.position(|name| name == host)?),
             peer: None,
             event: LandmarkEvent::Other,
             nth: 1,

@@ -15,7 +15,7 @@ use zabsim_invariants::{Observed, ProgressEvent};
 use zabsim_types::run::Topic;
 use zabsim_types::{ServerId, Time};
 
-/// What a fault does to one server. A `u32` is the number of an injection.
+/// The effect of a fault on one server. A `u32` is the number of an injection.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::simulator) enum ServerOrder {
     /// Starts a server that is down.

@@ -38,7 +38,7 @@ impl StoppedRun for Driver<'_> {
 
     fn wake(&mut self, name: &str) {
         if let Some(host) =
-            Hosts::of(self.simulator.hosts.as_deref()).and_then(|it| it.host_named(name))
+            Hosts::of(self.simulator.hosts.as_deref()).and_then(|hosts| hosts.host_named(name))
         {
             self.host(host).wake();
             self.schedule_host(host);

@@ -28,7 +28,7 @@ pub(crate) fn open_image(reference: &str) -> Result<Arc<Image>, Error> {
         error!("cannot unpack images in {error}").hint("set XDG_CACHE_HOME to another directory")
     })?;
     let image = zabsim_images::open(reference, &cache)
-        .map_err(|it| Error::from(it.problem).hint(it.hint))?;
+        .map_err(|error| Error::from(error.problem).hint(error.hint))?;
     Ok(Arc::clone(
         opened.entry(reference.into()).or_insert(image.into()),
     ))

@@ -31,7 +31,7 @@ const LINE_CHARS_MAX: usize = 120;
 impl Observation {
     /// Observes a run whose faults have ended.
     pub(super) fn of(simulator: &mut Simulator) -> Observation {
-        let ports = Hosts::of_mut(&mut simulator.hosts).map(|it| it.listening_ports());
+        let ports = Hosts::of_mut(&mut simulator.hosts).map(|hosts| hosts.listening_ports());
         let threads = Hosts::of_mut(&mut simulator.hosts).map(Hosts::threads);
         let has_fired = |is_wanted: fn(&Action) -> bool| {
             let mut faults = simulator.plan.faults.iter();

@@ -150,7 +150,7 @@ impl Clients {
                 let reason = exit.and_then(|it| it.reason.as_ref());
                 message.extend(reason.map(|it| format!(": {it}")));
                 message += "\nhint: if it is meant to finish, set its `kind` to \"job\"";
-                (Code::NeverListened, exit.map_or(now, |it| it.at))
+                (Code::NeverListened, exit.map_or(now, |exit| exit.at))
             } else {
                 (Code::Unhealthy, program.unhealthy_since)
             };
