@@ -259,6 +259,7 @@ mod tests {
             election_ms: Spread::default(),
             recovery_ms: BTreeMap::new(),
             slowest: Vec::new(),
+            ..Summary::default()
         }
     }
 

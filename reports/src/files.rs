@@ -25,14 +25,9 @@ impl std::fmt::Display for SaveError {
             f,
             "cannot write {}: {}; nothing was left behind",
             self.path.display(),
-            write_error_message(&self.source)
+            write_error::describe(&self.source)
         )
     }
-}
-
-/// Describes a write error, and how to raise the file size limit if that caused it.
-pub fn write_error_message(error: &io::Error) -> String {
-    write_error::describe(error)
 }
 
 impl std::error::Error for SaveError {
@@ -345,7 +340,7 @@ mod tests {
     #[test]
     fn the_size_limit_of_the_operating_system_suggests_ulimit() {
         const EFBIG: i32 = 27;
-        let reason = write_error_message(&io::Error::from_raw_os_error(EFBIG));
+        let reason = write_error::describe(&io::Error::from_raw_os_error(EFBIG)).to_string();
         assert!(reason.contains("ulimit"), "{reason}");
     }
 

@@ -55,10 +55,7 @@ pub use chrome::chrome_trace;
 pub use detail::Detail;
 pub use explain::{explain, explain_with_history};
 pub use failover::{Scene, render_failover};
-pub use files::{
-    ExtraFile, RUN_BYTES_MAX, SaveError, Saved, overwrite_error, save, save_with,
-    write_error_message,
-};
+pub use files::{ExtraFile, RUN_BYTES_MAX, SaveError, Saved, overwrite_error, save, save_with};
 pub use history::{Bar, HistoryPage, Tone, history_page};
 pub use lead_up::ClientHistory;
 pub use location::describe_bug;

@@ -3,6 +3,7 @@
 
 use rusqlite::{Connection, Transaction, params};
 use std::path::Path;
+use zabsim_types::error;
 use zabsim_types::recording::{
     Operation, OperationOutcome, Place, Recording, Step, StepInput, Znode,
 };
@@ -78,11 +79,7 @@ pub fn sqlite(
     };
     tables.create_schema().map_err(sqlite_error)?;
     fill(&tables)?;
-    tables
-        .db
-        .commit()
-        .map_err(sqlite_error)
-        .map_err(Error::from)
+    tables.db.commit().map_err(sqlite_error)
 }
 
 impl Tables<'_> {
@@ -97,9 +94,7 @@ impl Tables<'_> {
 
     /// Adds a run with its violation, coverage marks and recovery times.
     pub fn add_run(&self, run: &RunRow) -> Result<RunId, Error> {
-        self.insert_run(run)
-            .map_err(sqlite_error)
-            .map_err(Error::from)
+        self.insert_run(run).map_err(sqlite_error)
     }
 
     /// Adds a run's recorded operations, znodes and events.
@@ -109,7 +104,6 @@ impl Tables<'_> {
             .and_then(|()| self.insert_znodes(run, &recording.znodes))
             .and_then(|()| self.insert_events(run, recording))
             .map_err(sqlite_error)
-            .map_err(Error::from)
     }
 
     /// Records that the `events` table has this run's steps only for the period from `from` to
@@ -117,11 +111,7 @@ impl Tables<'_> {
     pub fn add_window(&self, run: RunId, from: Time, until: Time) -> Result<(), Error> {
         let sql = "INSERT INTO partial_runs VALUES (?, ?, ?)";
         let row = params![run.0, from.0 as i64, until.0 as i64];
-        self.db
-            .execute(sql, row)
-            .map(drop)
-            .map_err(sqlite_error)
-            .map_err(Error::from)
+        self.db.execute(sql, row).map(drop).map_err(sqlite_error)
     }
 
     fn insert_run(&self, run: &RunRow) -> rusqlite::Result<RunId> {
@@ -272,8 +262,8 @@ impl Tables<'_> {
     }
 }
 
-fn sqlite_error(error: rusqlite::Error) -> String {
-    format!("SQLite: {error}")
+fn sqlite_error(error: rusqlite::Error) -> Error {
+    error!("SQLite: {error}")
 }
 
 /// Returns the step that completed the last operation in the evidence, or else the last step up to

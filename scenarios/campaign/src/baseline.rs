@@ -6,15 +6,17 @@
 //! fingerprint cannot be recomputed is called *coarse*. A current failure that resembles a coarse
 //! one gets a note, but still counts as new.
 
+use super::files::read_summary;
 use super::files::{SUMMARY, journal_in};
 use super::merge::merge;
 use super::merge::upgrade::SavedRuns;
 use super::record::FailureRecord;
-use super::results::{Results, SummaryAdditions, read_summary};
+use super::results::Results;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use zabsim_driver::Symptom;
 use zabsim_store::fingerprint as stored;
+use zabsim_types::Error;
 use zabsim_types::campaign::{Failure, Summary};
 use zabsim_types::cause::Cause;
 use zabsim_types::circumstances::circumstance_hash;
@@ -24,7 +26,6 @@ use zabsim_types::redaction::is_same_text;
 use zabsim_types::symptom::{has_other_failures, symptom};
 use zabsim_types::text::quoted;
 use zabsim_types::visible::shown;
-use zabsim_types::{Error, error};
 
 /// The failures that earlier campaigns had.
 pub struct Baseline {
@@ -72,17 +73,14 @@ impl Baseline {
                 true => campaign.join(SUMMARY),
                 false => campaign.clone(),
             };
-            let describe_error = |reason: Error| error!("--after {}: {reason}", file.display());
-            let (
-                earlier,
-                SummaryAdditions {
-                    other_symptoms,
-                    other_behaviors,
-                    causes,
-                    properties,
-                    ..
-                },
-            ) = read_summary(&file).map_err(describe_error)?;
+            let Summary {
+                other_symptoms,
+                other_behaviors,
+                causes,
+                properties,
+                mut failures,
+                ..
+            } = read_summary(&file).map_err(|error| error.within("--after"))?;
             let summary = file
                 .canonicalize()
                 .ok()
@@ -98,7 +96,6 @@ impl Baseline {
             if !properties.is_empty() {
                 known.properties = properties;
             }
-            let mut failures = earlier.failures;
             // One failure of an old summary may cover runs that now have different fingerprints,
             // but the summary stores only one run's message. The journal has every run's message,
             // so use the journal too if it is readable.
@@ -249,9 +246,10 @@ impl Baseline {
             }
         }
         (results.insights.earlier_properties).clone_from(&self.properties);
+        results.summary.add_insights(&results.insights);
         let notes = self.notes(&results.summary, &results.insights);
         if let Some(dir) = dir {
-            results.after = self.siblings_of(dir);
+            results.summary.after = self.siblings_of(dir);
             results.write(dir, &notes)?;
         }
         Ok(notes)

@@ -221,7 +221,7 @@ pub(super) fn read_table<T: DeserializeOwned + Default>(
     let text = read_bounded(&file, SUMMARY_BYTES_MAX, "table of results");
     let parsed =
         text.and_then(|text| serde_json::from_str(&text).map_err(|error| error!("{error}")));
-    parsed.map_err(|reason| error!("{}: {reason}", file.display()).hint("delete this file"))
+    parsed.map_err(|reason| reason.within(file.display()).hint("delete this file"))
 }
 
 /// Checks that reading the campaign in `dir` follows no link out of that directory.

@@ -24,8 +24,8 @@ use zabsim_driver::outputs;
 use zabsim_model::intake::json_lines::{JsonLines, is_surrounding_text};
 use zabsim_model::intake::text::{Utf8, utf8};
 use zabsim_model::intake::{json, json_error_message};
-use zabsim_reports::write_error_message;
 use zabsim_types::run::Verdict;
+use zabsim_types::write_error;
 use zabsim_types::{Error, error};
 
 /// The maximum line length. The longest line is a header with several large scenarios.
@@ -215,7 +215,7 @@ enum ParseError {
     /// The line is malformed.
     Damaged(String),
     /// The header has a schema that this build does not support.
-    UnsupportedSchema(String),
+    UnsupportedSchema(Error),
 }
 
 /// Parses one line, and validates a header's schema or a run's verdict.
@@ -232,8 +232,7 @@ fn parse(text: &[u8]) -> Result<Entry, ParseError> {
             let schema = schema.map_or("no schema".to_string(), |found| format!("schema {found}"));
             return Err(ParseError::UnsupportedSchema(
                 error!("written with {schema}; this build reads schemas 1 to {JOURNAL_SCHEMA}")
-                    .hint("use the version of zabsim that wrote it")
-                    .to_string(),
+                    .hint("use the version of zabsim that wrote it"),
             ));
         }
     }
@@ -334,7 +333,7 @@ impl Journal {
         if let Err(error) = self.file.write_all(&text) {
             // If the truncation fails too, a torn last line remains, which readers drop.
             let _ = self.file.set_len(self.bytes);
-            let reason = write_error_message(&error);
+            let reason = write_error::describe(&error);
             return Err(error!("cannot write {}: {reason}", self.path.display()));
         }
         self.bytes += text.len() as u64;

@@ -79,7 +79,7 @@ pub use lifecycle::{run_campaign, run_for_test};
 pub use merge::merge as merge_campaigns;
 pub use progress::NewFailure;
 pub use record::{FailureRecord, RunRecord};
-pub use results::{CampaignEnd, Results, Warnings, read_after, read_insights, shown_summary};
+pub use results::{CampaignEnd, Results, Warnings, read_insights, shown_summary};
 pub use resume::stored_scenarios;
 pub use run_metrics::{Metrics, measure};
 pub use search::execution::{remove_passed_search, search_campaign};

@@ -7,18 +7,16 @@ use super::files::{COVERAGE, INSIGHTS, JUNIT, SUMMARY, SUMMARY_TEXT, WARNINGS, r
 use super::findings::is_default;
 use super::record::SUSPECTED;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use zabsim_driver::outputs::{self, Kind};
 use zabsim_reports::{junit, render_campaign_briefly, render_campaign_with, typed};
 use zabsim_runner::run::shell_word;
-use zabsim_store::read_bounded;
-use zabsim_store::summary::SUMMARY_BYTES_MAX;
+use zabsim_types::Error;
 use zabsim_types::campaign::Summary;
-use zabsim_types::insights::{FailureCause, Insights, OtherFailure, PropertyCounts};
+use zabsim_types::insights::{FailureCause, Insights};
 use zabsim_types::run::Verdict;
 use zabsim_types::visible::{shown, visible_json};
-use zabsim_types::{Error, error};
 
 /// Everything that a campaign or a merge has found.
 #[derive(Clone, Debug)]
@@ -29,8 +27,6 @@ pub struct Results {
     pub insights: Insights,
     /// The problems that are not failures.
     pub warnings: Warnings,
-    /// The names of the sibling directories that `--after` named.
-    pub after: Vec<String>,
 }
 
 /// The state in which a campaign ended.
@@ -82,52 +78,6 @@ pub fn read_insights(dir: &Path) -> Result<Insights, Error> {
     })
 }
 
-/// The keys of `summary.json` that [`Summary`] has no fields for. `--after` needs them
-/// in that file, because nightly jobs keep no other.
-#[derive(Default, Serialize, Deserialize)]
-pub(super) struct SummaryAdditions {
-    /// The symptoms of the other failures in each group's runs, by the group's fingerprint.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) other_symptoms: BTreeMap<String, Vec<String>>,
-    /// The behaviors of those failures, by the group's fingerprint.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) other_behaviors: BTreeMap<String, Vec<String>>,
-    /// The causes of each group of an application, by the group's fingerprint.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) causes: BTreeMap<String, Vec<FailureCause>>,
-    /// The results of the programs' properties, by name.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) properties: BTreeMap<String, PropertyCounts>,
-    /// See [`Results::after`].
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) after: Vec<String>,
-}
-
-/// Returns the names of the sibling directories that `--after` named for the campaign in `dir`.
-pub fn read_after(dir: &Path) -> Vec<String> {
-    let additions = read_table::<SummaryAdditions>(dir, SUMMARY);
-    additions.unwrap_or_default().after
-}
-
-/// Reads the `summary.json` of any release.
-pub(super) fn read_summary(file: &Path) -> Result<(Summary, SummaryAdditions), Error> {
-    let text = read_bounded(file, SUMMARY_BYTES_MAX, "campaign summary")?;
-    let invalid = |error| error!("invalid campaign summary: {error}");
-    Ok((
-        serde_json::from_str(&text).map_err(invalid)?,
-        serde_json::from_str(&text).map_err(invalid)?,
-    ))
-}
-
-/// A released summary with its additions.
-#[derive(Serialize)]
-struct StoredSummary<S> {
-    #[serde(flatten)]
-    summary: S,
-    #[serde(flatten)]
-    additions: SummaryAdditions,
-}
-
 impl Results {
     /// Renders the results as text, without the warnings.
     pub fn render(&self) -> String {
@@ -149,55 +99,14 @@ impl Results {
         }
     }
 
-    /// Returns the contents of `summary.json`, which `--json` prints too.
-    pub fn stored_summary(&self) -> impl Serialize {
-        self.with_additions(&self.summary)
-    }
-
-    /// Returns a `summary` of these results, with the keys that it has no fields for.
-    pub fn with_additions(&self, summary: impl Serialize) -> impl Serialize {
-        let insights = &self.insights;
-        let groups = insights
-            .failures
-            .iter()
-            .filter(|it| !it.1.others.is_empty());
-        let list = |pick: fn((&String, &OtherFailure)) -> Option<String>| {
-            let lists = (groups.clone()).map(|(id, details)| {
-                (
-                    id.clone(),
-                    Vec::from_iter(details.others.iter().filter_map(pick)),
-                )
-            });
-            lists.filter(|(_, list)| !list.is_empty()).collect()
-        };
-        let other_symptoms =
-            list(|(key, other)| Some(other.symptom.as_ref().unwrap_or(key).clone()));
-        let other_behaviors = list(|(key, other)| other.symptom.as_ref().map(|_| key.clone()));
-        let groups = insights
-            .failures
-            .iter()
-            .filter(|it| !it.1.causes.is_empty());
-        let additions = SummaryAdditions {
-            other_symptoms,
-            other_behaviors,
-            causes: groups
-                .map(|(id, it)| (id.clone(), it.causes.clone()))
-                .collect(),
-            properties: insights.properties.clone(),
-            after: self.after.clone(),
-        };
-        StoredSummary { summary, additions }
-    }
-
     /// Writes the files in `dir`, each atomically. `summary.txt` ends with `notes` and the warnings.
     pub(super) fn write(&self, dir: &Path, notes: &str) -> Result<(), Error> {
         let Results {
             summary,
             insights,
             warnings,
-            ..
         } = self;
-        let (stored, coverage) = (self.stored_summary(), &insights.coverage);
+        let coverage = &insights.coverage;
         for (name, is_empty, json) in [
             (
                 WARNINGS,
@@ -214,7 +123,7 @@ impl Results {
                 is_default(insights),
                 serde_json::to_string(insights),
             ),
-            (SUMMARY, false, serde_json::to_string_pretty(&stored)),
+            (SUMMARY, false, serde_json::to_string_pretty(summary)),
         ] {
             let (file, json) = (dir.join(name), json.map_err(|error| error.to_string())?);
             if !is_empty || file.exists() {

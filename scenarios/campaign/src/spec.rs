@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use zabsim_format::format::Scenario;
-use zabsim_types::{Error, error};
+use zabsim_types::Error;
 
 /// Identifies a campaign's corpus as it was when the campaign started.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -37,7 +37,7 @@ pub fn parse_scenario(stored: &CampaignScenario) -> Result<Scenario, Error> {
 
 /// Parses a campaign's scenario with the checksums of its variables.
 pub(super) fn parse_pinned(stored: &CampaignScenario) -> Result<Scenario, Error> {
-    Scenario::parse_saved(&stored.location(), &stored.toml).map_err(|error| error!("{error}"))
+    Scenario::parse_saved(&stored.location(), &stored.toml).map_err(Error::from)
 }
 
 impl CampaignScenario {

@@ -210,8 +210,7 @@ impl Totals {
         campaign_dir: &Path,
     ) -> Results {
         let untested = self.unexercised.conclude();
-        Results {
-            after: Vec::new(),
+        let mut results = Results {
             summary: Summary {
                 cut_short,
                 ..self.summary(wall_ms, campaign_dir)
@@ -233,7 +232,9 @@ impl Totals {
                 untested_scenarios: Vec::from_iter(untested.scenarios),
                 runs: self.findings.warnings.clone(),
             },
-        }
+        };
+        results.summary.add_insights(&results.insights);
+        results
     }
 
     /// Adds a run's throughput, election times, recovery times and assertion counts.
@@ -357,13 +358,11 @@ impl Totals {
             schema: CAMPAIGN_SCHEMA,
             version: env!("CARGO_PKG_VERSION").to_string(),
             commit: commits.join(", "),
-            cut_short: None,
             runs: self.runs,
             verdicts: self.verdicts.clone(),
             rechecked: self.rechecked,
             scenarios: scenarios.collect(),
             failures,
-            new_failures: None,
             never_reached: unreached.map(|(mark, _)| mark.to_string()).collect(),
             probes: marks.map(|(mark, n)| (mark.to_string(), *n)).collect(),
             pairs: self.pairs.len() as u64,
@@ -380,6 +379,7 @@ impl Totals {
                 .iter()
                 .map(|Reverse(run)| run.clone())
                 .collect(),
+            ..Summary::default()
         }
     }
 }

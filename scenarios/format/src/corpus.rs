@@ -174,8 +174,8 @@ impl Entry {
             .map(|name| name.to_string_lossy().to_string());
         let name = name.unwrap_or_default();
         let shown = file.display();
-        let mut text = read_bounded(file, BYTES_MAX, "scenario")
-            .map_err(|reason| error!("{shown}: {reason}"))?;
+        let mut text =
+            read_bounded(file, BYTES_MAX, "scenario").map_err(|reason| reason.within(&shown))?;
         let mut is_intact = entry_file_name(&text) == name;
         if !is_intact && let Ok(scenario) = Scenario::parse_saved(&name, &text) {
             // The file uses current keys, or an editor has changed its whitespace or line endings.

@@ -34,7 +34,7 @@ pub fn relocation(report_file: &Path) -> Result<Relocation, Error> {
     };
     read_bounded(&file, RUN_BYTES_MAX, "origin of a run")
         .and_then(|json| Origin::parse(&json))
-        .map_err(|reason| error!("{}: {reason}", file.display()))?
+        .map_err(|reason| reason.within(file.display()))?
         .relocate(file.parent().unwrap_or(&file))
 }
 

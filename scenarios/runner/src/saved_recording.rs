@@ -115,7 +115,7 @@ pub fn read(
     if !file.exists() {
         return Ok(None);
     }
-    let invalid = |reason: Error| error!("{}: {reason}", file.display());
+    let invalid = |reason: Error| reason.within(file.display());
     let text = read_bounded(file, BYTES_MAX, "recording").map_err(invalid)?;
     let saved: File<Recording> = serde_json::from_str(&text)
         .map_err(|error| invalid(error!("invalid recording: {error}")))?;

@@ -164,7 +164,7 @@ impl Results {
             true => {
                 let text = read_bounded(file, BYTES_MAX, "results file");
                 let parsed = text.and_then(|text| Results::parse(&text));
-                parsed.map_err(|reason| error!("{}: {reason}", file.display()))
+                parsed.map_err(|reason| reason.within(file.display()))
             }
             false => Results::embedded(),
         }

@@ -41,7 +41,7 @@ pub(crate) fn load(bug: Bug) -> Option<Result<Scenario, Error>> {
     let named = name(bug);
     let (_, text) = SCRIPTS.iter().find(|(name, _)| *name == named)?;
     let scenario = Scenario::parse(&path(bug), text);
-    Some(scenario.map_err(|error| error!("{error}")))
+    Some(scenario.map_err(Error::from))
 }
 
 /// Returns the names of the scripts that match no bug.

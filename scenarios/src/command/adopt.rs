@@ -50,8 +50,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     }
     let file = scenario_file_of(&arguments.run)?;
     let from = file.display();
-    let text =
-        read_bounded(&file, BYTES_MAX, "scenario").map_err(|reason| error!("{from}: {reason}"))?;
+    let text = read_bounded(&file, BYTES_MAX, "scenario").map_err(|reason| reason.within(&from))?;
     let mut scenario =
         Scenario::parse(&from.to_string(), &text).map_err(|error| error.to_string())?;
     if !scenario.plan.bugs.is_empty() && arguments.into == Path::new(REGRESSIONS) {
@@ -133,7 +132,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
     let target = regression_path(&arguments.into, &scenario.plan.name)?;
     if outputs::exists(&target) {
         let existing = read_bounded(&target, BYTES_MAX, "scenario")
-            .map_err(|reason| error!("{}: {reason}", target.display()))?;
+            .map_err(|reason| reason.within(target.display()))?;
         // Compare the parsed scenarios, because an earlier release may have formatted the file
         // differently.
         let kept = Scenario::parse("", &existing).map(|kept| kept.to_toml());

@@ -60,7 +60,7 @@ pub(super) fn bugs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
 fn print_catalog(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8, Error> {
     let results = read_results(arguments.results.as_deref())?;
     if let Some(file) = &arguments.into {
-        let named = |reason: Error| error!("{}: {reason}", file.display());
+        let named = |reason: Error| reason.within(file.display());
         let page = read_bounded(file, PAGE_BYTES_MAX, "page").map_err(named)?;
         let page = table::put_into(&page, &results, &path_to_root(file)).map_err(named)?;
         // Edit the target of a link, instead of replacing the link.

@@ -131,8 +131,8 @@ pub(super) fn print_summary(
     output: &mut Output<'_>,
 ) -> Result<(), Error> {
     if json {
-        let json = serde_json::to_string(&outcome.results.stored_summary())
-            .map_err(|error| error.to_string())?;
+        let json =
+            serde_json::to_string(&outcome.results.summary).map_err(|error| error.to_string())?;
         output.print_json(&json);
         let _ = write!(output.log(), "{notes}");
         return Ok(());

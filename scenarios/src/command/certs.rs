@@ -47,7 +47,7 @@ pub(super) fn certs(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             let written = options
                 .open(temporary)
                 .and_then(|mut file| file.write_all(text.as_bytes()));
-            written.map_err(|error| error!("{error}"))
+            written.map_err(Error::from)
         })?;
         output.print(&format!("Wrote {}\n", path.display()));
     }

@@ -8,7 +8,7 @@ use zabsim_explore::{Bounds, Counterexample, Options, Verdict};
 use zabsim_format::format::bug_named;
 use zabsim_runner::run::shell_word;
 use zabsim_store::read_bounded;
-use zabsim_types::{Error, error};
+use zabsim_types::Error;
 
 /// The maximum size of a counterexample file. Real files have a few kilobytes.
 const FILE_BYTES_MAX: u64 = 16 << 20;
@@ -108,6 +108,6 @@ fn options(arguments: &Arguments) -> Result<Options, Error> {
 fn read_counterexample(file: &Path) -> Result<Counterexample, Error> {
     let name = file.display();
     let text = read_bounded(file, FILE_BYTES_MAX, "counterexample")
-        .map_err(|reason| error!("{name}: {reason}"))?;
-    Counterexample::from_json(&text).map_err(|error| error!("{name}: {error}"))
+        .map_err(|reason| reason.within(&name))?;
+    Counterexample::from_json(&text).map_err(|error| error.within(&name))
 }

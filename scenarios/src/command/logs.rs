@@ -218,7 +218,7 @@ fn server_lines<'a>(dir: &Path, host: &'a str) -> Result<Vec<Line<'a>>, Error> {
     let name = format!("{host}.log");
     require_contained(dir, &[&name])?;
     let log = read_bounded(&dir.join(&name), LOG_BYTES_MAX, "log")
-        .map_err(|reason| error!("{name}: {reason}"))?;
+        .map_err(|reason| reason.within(&name))?;
     let mut at = Time::ZERO;
     let lines = log.lines().map(|mut text| {
         if let Some((time, rest)) = text.split_once("s ")

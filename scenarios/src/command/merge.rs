@@ -54,8 +54,7 @@ pub(super) fn merge(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
         summary, warnings, ..
     } = &results;
     if arguments.json {
-        let json =
-            serde_json::to_string(&results.stored_summary()).map_err(|error| error.to_string())?;
+        let json = serde_json::to_string(&results.summary).map_err(|error| error.to_string())?;
         output.print_json(&json);
         let _ = write!(output.log(), "{notes}");
     } else {

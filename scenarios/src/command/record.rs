@@ -116,7 +116,7 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
     if let Some(relay) = relay {
         proxy = proxy.with_tls(relay);
     }
-    let at = |listener: &TcpListener| listener.local_addr().map_err(|error| error!("{error}"));
+    let at = |listener: &TcpListener| listener.local_addr().map_err(Error::from);
     let addresses: Vec<SocketAddr> = listeners.iter().map(at).collect::<Result<_, _>>()?;
     let commands = at(&control)?;
     print_addresses(&addresses, commands, arguments.json, output);

@@ -54,9 +54,8 @@ fn parse_phase(name: &str) -> Result<Scene, Error> {
     let part = parts.find(|part| part.name() == name);
     part.ok_or_else(|| {
         let names = Scene::ALL.map(Scene::name).join(", ");
-        format!("unknown phase; expected one of {names}")
+        error!("unknown phase; expected one of {names}")
     })
-    .map_err(Error::from)
 }
 
 /// The output formats.

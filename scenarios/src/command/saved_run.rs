@@ -165,7 +165,7 @@ impl SavedRun {
         if execution.execute || history.exists() {
             scenario.load_tree()?;
         }
-        let seed = parse_seed(&report.seed).map_err(|reason| error!("{name}: {reason}"))?;
+        let seed = parse_seed(&report.seed).map_err(|reason| reason.within(&name))?;
         let inputs = match report.inputs {
             // A test saves no inputs, because only that test can execute the run again.
             Some(_) if report.scenario_toml == TEST_SCENARIO => None,

@@ -82,7 +82,7 @@ pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     let result = search_campaign(&options, &mut output.log()).and_then(|(summary, ended)| {
         match (arguments.json, summary.failures.is_empty()) {
             (true, _) => {
-                let json = serde_json::to_string(&ended.results.with_additions(&summary));
+                let json = serde_json::to_string(&summary);
                 output.print_json(&json.map_err(|error| error.to_string())?);
             }
             (false, true) => {

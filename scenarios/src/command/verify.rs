@@ -255,7 +255,7 @@ fn load(path: &Path, output: &mut Output<'_>) -> Result<KnownFailure, Error> {
     }
     if !path.is_dir() && !has_extension(path, "json") {
         let text =
-            read_bounded(path, BYTES_MAX, "scenario").map_err(|error| error!("{name}: {error}"))?;
+            read_bounded(path, BYTES_MAX, "scenario").map_err(|error| error.within(&name))?;
         let scenario = Scenario::parse(&name.to_string(), &text).map_err(|it| it.to_string())?;
         if scenario.seed.is_none() || scenario.has_random_faults() {
             return Err(error!(
@@ -268,7 +268,7 @@ fn load(path: &Path, output: &mut Output<'_>) -> Result<KnownFailure, Error> {
                 "{name} records no situation, so any run counts in which its faults fire"
             ));
         }
-        return KnownFailure::of_file(scenario, &text).map_err(|error| error!("{name}: {error}"));
+        return KnownFailure::of_file(scenario, &text).map_err(|error| error.within(&name));
     }
     let saved = SavedRun::read(path, Execution::FORBIDDEN)?;
     saved.require_scenario()?;

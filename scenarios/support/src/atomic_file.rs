@@ -9,9 +9,7 @@ use zabsim_types::{Error, write_error};
 /// Atomically replaces `file` with `text`. The error names the file.
 pub fn replace(file: &Path, text: &str) -> Result<(), Error> {
     replace_with(file, |part| {
-        fs::write(part, text)
-            .map_err(|error| write_error::describe(&error))
-            .map_err(Error::from)
+        fs::write(part, text).map_err(|error| write_error::describe(&error))
     })
 }
 

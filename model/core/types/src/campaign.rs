@@ -5,6 +5,7 @@
 //! Only wall-clock times, and runs stopped by a wall-clock limit, can differ.
 
 use crate::cause::Cause;
+use crate::insights::{FailureCause, Insights, PropertyCounts};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -21,7 +22,7 @@ pub const SEEDS_KEPT: usize = 4;
 pub const SLOWEST_KEPT: usize = 8;
 
 /// The results of a campaign.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Summary {
     /// `CAMPAIGN_SCHEMA` of the writer.
     pub schema: u32,
@@ -82,6 +83,43 @@ pub struct Summary {
     /// The runs that took longest by the wall clock, the slowest first.
     #[serde(default)]
     pub slowest: Vec<SlowRun>,
+    /// The symptoms of the other failures in each group's runs, by the group's fingerprint. This
+    /// field and the next three repeat [`Insights`] for `--after`, because nightly jobs keep only
+    /// the summary.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub other_symptoms: BTreeMap<String, Vec<String>>,
+    /// The behaviors of those failures, by the group's fingerprint.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub other_behaviors: BTreeMap<String, Vec<String>>,
+    /// The causes of each group of an application, by the group's fingerprint.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub causes: BTreeMap<String, Vec<FailureCause>>,
+    /// The results of the programs' properties, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub properties: BTreeMap<String, PropertyCounts>,
+    /// The names of the sibling directories that `--after` named.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after: Vec<String>,
+}
+
+impl Summary {
+    /// Copies the parts of `insights` that a later campaign compares.
+    pub fn add_insights(&mut self, insights: &Insights) {
+        self.properties.clone_from(&insights.properties);
+        for (id, details) in &insights.failures {
+            let (mut symptoms, mut behaviors) = (Vec::new(), Vec::new());
+            for (key, other) in &details.others {
+                symptoms.push(other.symptom.as_ref().unwrap_or(key).clone());
+                behaviors.extend(other.symptom.as_ref().map(|_| key.clone()));
+            }
+            self.other_symptoms.insert(id.clone(), symptoms);
+            self.other_behaviors.insert(id.clone(), behaviors);
+            self.causes.insert(id.clone(), details.causes.clone());
+        }
+        self.other_symptoms.retain(|_, list| !list.is_empty());
+        self.other_behaviors.retain(|_, list| !list.is_empty());
+        self.causes.retain(|_, list| !list.is_empty());
+    }
 }
 
 /// A histogram that maps values, rounded down to two significant digits, to counts. Merging

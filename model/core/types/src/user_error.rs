@@ -1,6 +1,7 @@
 //! The error that zabsim shows to its user.
 
 use std::fmt;
+use std::io;
 
 /// Separates a message from its hint.
 const HINT: &str = "\nhint: ";
@@ -79,6 +80,12 @@ impl From<String> for Error {
             hint,
             exit_code: Error::USAGE,
         }
+    }
+}
+
+impl From<io::Error> for Error {
+    fn from(error: io::Error) -> Error {
+        error.to_string().into()
     }
 }
 

@@ -10,9 +10,9 @@
 //! `SEED-IDENTITY`. It identifies the run even if the fingerprint changes.
 
 use crate::failed_runs::IDENTITY_DIGITS;
+use crate::files::read_summary;
 use crate::files::{SUMMARY, is_saved};
 use crate::record::FailureRecord;
-use crate::results::read_summary;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -134,9 +134,9 @@ impl SavedRuns {
 
 /// Returns the causes that the summary in `campaign_dir` lists, by symptom.
 fn listed_causes(campaign_dir: &Path) -> Option<Vec<(String, Vec<FailureCause>)>> {
-    let (summary, mut additions) = read_summary(&campaign_dir.join(SUMMARY)).ok()?;
+    let mut summary = read_summary(&campaign_dir.join(SUMMARY)).ok()?;
     let listed = summary.failures.iter().filter_map(|failure| {
-        let causes = additions.causes.remove(&failure.fingerprint)?;
+        let causes = summary.causes.remove(&failure.fingerprint)?;
         Some((
             symptom(&failure.check, &failure.shape, &failure.phase)?,
             causes,

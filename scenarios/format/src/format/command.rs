@@ -5,7 +5,6 @@ use super::reader::{FormatError, Source, Table, Value, not_toml};
 use super::{action, duration_text};
 use toml::de::DeTable;
 use zabsim_simulator::spec::Action;
-use zabsim_types::error;
 
 /// An action and its optional duration in microseconds.
 pub(crate) type Command = (Action, Option<u64>);
@@ -47,8 +46,8 @@ fn with_table<T>(
     let source = Source::new(file, text);
     let document = DeTable::parse(text).map_err(|error| {
         let at = error.span().unwrap_or(0..0);
-        let reason = error!("{}", not_toml(text, &error))
-            .hint("use the scenario syntax, as in crash = \"leader\"");
+        let reason =
+            not_toml(text, &error).hint("use the scenario syntax, as in crash = \"leader\"");
         source.error(at, reason)
     })?;
     read(Table::new(&source, document.get_ref(), 0..0, file))

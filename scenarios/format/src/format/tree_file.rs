@@ -28,7 +28,7 @@ pub type Nodes = BTreeMap<ZPath, Data>;
 pub fn read(file: &Path, frame_bytes_max: usize) -> Result<Nodes, Error> {
     let nodes =
         read_bounded(file, BYTES_MAX as u64, "tree").and_then(|text| parse(&text, frame_bytes_max));
-    nodes.map_err(|reason| error!("{}: {reason}", file.display()))
+    nodes.map_err(|reason| reason.within(file.display()))
 }
 
 fn parse(text: &str, frame_bytes_max: usize) -> Result<Nodes, Error> {

@@ -34,7 +34,7 @@ pub(super) struct CargoFailure {
 pub(super) fn read_record(file: &Path) -> Result<Record, Error> {
     read_bounded(file, BYTES_MAX, "script")
         .and_then(|it| Record::parse(&it))
-        .map_err(|error| error!("{}: {error}", file.display()))
+        .map_err(|error| error.within(file.display()))
 }
 
 /// Returns a path that also works in the test's working directory.
@@ -80,8 +80,7 @@ impl CargoFailure {
             record.clone()
         };
         (smallest.test, smallest.aimed) = (record.test.clone(), None);
-        let package =
-            Package::find(&record.test).map_err(|error| error!("{}: {error}", file.display()))?;
+        let package = Package::find(&record.test).map_err(|error| error.within(file.display()))?;
         output.progress(&format!(
             "building and running the test {} of {}",
             record.test.name, record.test.package

@@ -247,7 +247,7 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
         Some(model) => (model.object(), "selected with --model"),
         None => match Object::guess_with_reason(&calls) {
             Some(found) => found,
-            None => return Err(error!("{name}: {}", no_matching_model_error(&calls))),
+            None => return Err(no_matching_model_error(&calls).within(&name)),
         },
     };
     part_keys(&mut calls, object).map_err(at(&name))?;
@@ -304,7 +304,7 @@ pub(super) fn parse_initial(text: &str) -> Result<Value, Error> {
 }
 
 /// Returns the error for a history whose operations fit no single model.
-fn no_matching_model_error(calls: &Calls) -> String {
+fn no_matching_model_error(calls: &Calls) -> Error {
     // Each operation name with the line of its first invocation.
     let mut found: BTreeMap<&str, u64> = BTreeMap::new();
     for call in &calls.calls {
@@ -322,5 +322,4 @@ fn no_matching_model_error(calls: &Calls) -> String {
         "use the operations of one model:\n{}",
         model::table("  --model ")
     ))
-    .to_string()
 }

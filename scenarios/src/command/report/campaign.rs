@@ -8,8 +8,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{cmp, fs};
 use zabsim_campaign::{
-    MINIMAL, SUMMARY, Warnings, merge_campaigns, read_after, read_insights, read_summary,
-    shown_summary,
+    MINIMAL, SUMMARY, Warnings, merge_campaigns, read_insights, read_summary, shown_summary,
 };
 use zabsim_driver::outputs::{self, Kind};
 use zabsim_reports::{CampaignPage, campaign_page_with};
@@ -36,7 +35,7 @@ pub(super) fn write(
             let mut remarks = Vec::new();
             let text = render_page(journal, file, execution, &mut remarks)?;
             let written = fs::write(file, text);
-            written.map(|()| remarks).map_err(|error| error!("{error}"))
+            written.map(|()| remarks).map_err(Error::from)
         }
         Format::Sqlite => sqlite_export::export_campaign(journal, file, execution),
         Format::Chrome | Format::Shiviz | Format::Svg => {
@@ -153,7 +152,9 @@ fn read_minimal(campaign_dir: &Path, named: &str) -> Option<String> {
 /// Returns the sibling directories that the campaign's `--after` named, oldest first.
 fn earlier_campaigns(canonical_dir: &Path) -> Vec<PathBuf> {
     // The summary may come from an untrusted source, so its names are not used as paths.
-    let named = read_after(canonical_dir);
+    let named = read_summary(&canonical_dir.join(SUMMARY))
+        .unwrap_or_default()
+        .after;
     let siblings = canonical_dir
         .parent()
         .and_then(|parent| fs::read_dir(parent).ok());

@@ -11,7 +11,7 @@ use zabsim_runner::run::checklist::Checklist;
 use zabsim_simulator::spec::limits::StepWindow;
 use zabsim_store::read_bounded;
 use zabsim_types::redaction::Redactor;
-use zabsim_types::{Error, Time, error};
+use zabsim_types::{Error, Time};
 
 /// Renders the HTML report. `finished` and `window` come from [`SavedRun::recorded`]. `window` is
 /// the period that was recorded in detail, or `None` for the whole run.
@@ -46,7 +46,7 @@ pub(super) fn page(
     let notice = window.map(|window| format!("{}.", window_note(window, page.report)));
     let window = window.map_or(Time::ZERO..=Time(u64::MAX), |it| it.from..=it.until);
     let html = run_page_with_warnings(&page, &window, notice.as_deref(), &untested.messages());
-    html.map_err(|error| error!("{error}"))
+    html.map_err(Error::from)
 }
 
 /// Masks the credentials that are written in a scenario, for display. Reads no variable or file.

@@ -23,7 +23,7 @@ use std::ffi::OsStr;
 use trial::Trial;
 use zabsim_format::format::{RunningServers, Scenario};
 use zabsim_format::library;
-use zabsim_types::{Error, error};
+use zabsim_types::Error;
 
 /// A completed scenario.
 pub(super) struct Survey {
@@ -44,7 +44,7 @@ pub(super) fn load(name: &OsStr, output: &mut Output<'_>) -> Result<Scenario, Er
 pub(super) fn survey(name: &OsStr, note: &mut dyn FnMut(&str)) -> Result<Survey, Error> {
     let (file, source) = library::text(name).map_err(|error| error.to_string())?;
     let parse = |servers: &RunningServers| {
-        Scenario::parse_observed(&file, &source, servers).map_err(|error| error!("{error}"))
+        Scenario::parse_observed(&file, &source, servers).map_err(Error::from)
     };
     let mut scenario = parse(&RunningServers::new())?;
     let (mut text, mut idle_workloads) = (String::new(), String::new());

@@ -29,8 +29,8 @@ pub const RUN_BYTES_MAX: u64 = 256 << 20;
 /// Reads the `run.json` of any release.
 pub fn read(file: &Path) -> Result<RunReport, Error> {
     let name = file.display();
-    let text = read_bounded(file, RUN_BYTES_MAX, "saved run")
-        .map_err(|reason| error!("{name}: {reason}"))?;
+    let text =
+        read_bounded(file, RUN_BYTES_MAX, "saved run").map_err(|reason| reason.within(&name))?;
     let value = json::document(&text).map_err(|error| {
         let cut = if error.is_eof() {
             " (the file seems truncated)"

@@ -61,13 +61,7 @@ pub trait Contradiction {
     /// Replaces `core` with a counterexample made from `calls`, a set that the caller expects to
     /// conflict. Returns `core` unchanged if `calls` are linearizable. See
     /// [`linear::replace_core`].
-    fn replace_core(&mut self, core: Core, calls: &[u32], effort: Effort) -> Core {
-        self.told_by(core, calls, effort)
-    }
-
-    /// The former name of [`replace_core`](Self::replace_core). It remains the required method, so
-    /// that existing implementations of this trait still compile.
-    fn told_by(&mut self, core: Core, calls: &[u32], effort: Effort) -> Core;
+    fn replace_core(&mut self, core: Core, calls: &[u32], effort: Effort) -> Core;
 }
 
 /// Implements [`Contradiction`] for a concrete model.
@@ -88,7 +82,7 @@ impl<S: Spec> Contradiction for RefutedHistory<S> {
         find_core(&mut self.spec, history, refutation, effort, self.start)
     }
 
-    fn told_by(&mut self, core: Core, calls: &[u32], effort: Effort) -> Core {
+    fn replace_core(&mut self, core: Core, calls: &[u32], effort: Effort) -> Core {
         linear::replace_core(&mut self.spec, &self.history, core, calls, effort)
     }
 }

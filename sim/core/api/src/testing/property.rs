@@ -156,8 +156,7 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
     fn run_regressions(&self) -> Result<(), Error> {
         for (file, record) in store::regressions(&self.reporter.test)? {
             if let Some(text) = self.own_input(record.test) {
-                let recipe =
-                    Recipe::parse(&text).map_err(|error| error!("{}: {error}", file.display()))?;
+                let recipe = Recipe::parse(&text).map_err(|error| error.within(file.display()))?;
                 self.with_input(recipe, &|setup, code, reporter| {
                     setup
                         .session(&|run| code(run), Variables::default())
@@ -266,14 +265,14 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
         let (setup, reporter) = (&value.0, Reporter::new(call, self.location));
         self.with_code(&value, |code| act(setup, code, &reporter)).map_err(|message| {
             let ensemble = &setup.plan.ensemble;
-            format!(
+            error!(
                 "minimal input: {}\nensemble: {} voters, {} observers, session timeout {} ms\n{message}",
                 shown(&text),
                 ensemble.voters,
                 ensemble.observers,
                 setup.plan.session_timeout_ms
             )
-        }).map_err(Error::from)
+        })
     }
 }
 

@@ -47,9 +47,9 @@ pub(super) fn directory(test: &TestCall, run: &str) -> Option<PathBuf> {
 }
 
 pub(super) fn read_record(file: &Path) -> Result<Record, Error> {
-    let text = fs::read_to_string(file).map_err(|error| error!("{error}"));
+    let text = fs::read_to_string(file).map_err(Error::from);
     text.and_then(|it| Record::parse(&it))
-        .map_err(|error| error!("{}: {error}", file.display()))
+        .map_err(|error| error.within(file.display()))
 }
 
 /// Returns the adopted regressions of the test's function, in the order of their files.
@@ -181,7 +181,7 @@ fn save_file(
         file.flush()
     };
     outputs::write_with(&location.join(name), Kind::Part, |temporary| {
-        create(temporary).map_err(|error| error!("{error}"))
+        create(temporary).map_err(Error::from)
     })
     .map_err(io::Error::other)
 }

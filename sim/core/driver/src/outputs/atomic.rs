@@ -39,13 +39,11 @@ pub fn replace_atomically(
         File::open(&temporary)
             .and_then(|new| new.sync_all())
             .and_then(|()| fs::rename(&temporary, file))
-            .map_err(|error| error!("{error}"))
+            .map_err(Error::from)
     });
-    written
-        .map_err(|reason| {
-            // The partial file is useless, and may be what filled the disk.
-            let _ = fs::remove_file(&temporary);
-            format!("cannot write {}: {reason}", file.display())
-        })
-        .map_err(Error::from)
+    written.map_err(|reason| {
+        // The partial file is useless, and may be what filled the disk.
+        let _ = fs::remove_file(&temporary);
+        reason.within(format_args!("cannot write {}", file.display()))
+    })
 }

@@ -137,9 +137,7 @@ pub(super) fn add(file: &Path, source: &Path) -> Result<(), Error> {
         })?;
         manifest.sync_data()
     };
-    append()
-        .map_err(|error| write_error::describe(&error))
-        .map_err(Error::from)
+    append().map_err(|error| write_error::describe(&error))
 }
 
 fn hash(file: &Path) -> io::Result<String> {

@@ -137,9 +137,7 @@ fn decide_tree(directory: &Path, inherited: Option<&Manifest>) -> Vec<Result<Pat
 }
 
 fn fill(file: &Path, contents: &[u8]) -> Result<(), Error> {
-    fs::write(file, contents)
-        .map_err(|error| write_error::describe(&error))
-        .map_err(Error::from)
+    fs::write(file, contents).map_err(|error| write_error::describe(&error))
 }
 
 fn parent(file: &Path) -> &Path {

@@ -138,16 +138,14 @@ impl<'a> Source<'a> {
 
 /// Describes a TOML syntax error. Adds a hint for Markdown fences and look-alike characters, which
 /// are common in text pasted from a web page.
-pub fn not_toml(text: &str, error: &toml::de::Error) -> String {
+pub fn not_toml(text: &str, error: &toml::de::Error) -> Error {
     let message: Vec<&str> = error.message().lines().collect();
-    let message = format!("invalid TOML: {}", message.join("; "));
+    let problem = error!("invalid TOML: {}", message.join("; "));
     let at = error.span().map_or(0, |span| span.start.min(text.len()));
     let start = text[..at].rfind('\n').map_or(0, |end| end + 1);
     let line = text[start..].lines().next().unwrap_or_default();
     if line.trim_start().starts_with("```") {
-        return error!("{message}")
-            .hint("remove this Markdown code fence")
-            .to_string();
+        return problem.hint("remove this Markdown code fence");
     }
     let look_alike = |letter: &char| match letter {
         '\u{a0}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{3000}' => Some("a space"),
@@ -160,13 +158,11 @@ pub fn not_toml(text: &str, error: &toml::de::Error) -> String {
         .chars()
         .find_map(|letter| Some((letter, look_alike(&letter)?)))
     {
-        Some((letter, what)) => error!("{message}")
-            .hint(format!(
-                "U+{:04X} in this line only looks like {what}, so retype it",
-                u32::from(letter)
-            ))
-            .to_string(),
-        None => message,
+        Some((letter, what)) => problem.hint(format!(
+            "U+{:04X} in this line only looks like {what}, so retype it",
+            u32::from(letter)
+        )),
+        None => problem,
     }
 }
 

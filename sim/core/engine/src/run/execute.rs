@@ -87,7 +87,10 @@ pub fn simulate(plan: &Plan, seed: u64, mut options: RunOptions, driver: Driver<
         }
         simulator.stops = options.stops.map(Box::new);
         simulator.recorder.set_capture(capture, options.record);
-        let ending = catch_panic(&mut simulator, driver);
+        let caught = panics::caught(AssertUnwindSafe(|| driver(&mut simulator)));
+        let ending = caught.unwrap_or_else(|message| {
+            Ending::Panicked(diagnosis!(Panicked, "{message}").with_error(&message))
+        });
         let mut outcome = conclude(simulator, ending, extension.as_deref(), started);
         (outcome.redaction).apply_to_actions(&mut outcome.captured.host_activity);
         outcome
@@ -110,11 +113,4 @@ fn on_new_thread<T: Send>(f: impl FnOnce() -> T + Send) -> T {
         thread.expect("the run's thread can be spawned").join()
     });
     result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-}
-
-/// Calls `driver` and converts a panic into `Ending::Panicked`.
-fn catch_panic(simulator: &mut Simulator, driver: impl FnOnce(&mut Simulator) -> Ending) -> Ending {
-    let caught = panics::caught(AssertUnwindSafe(|| driver(simulator)));
-    let panicked = |message: String| diagnosis!(Panicked, "{message}").with_error(&message);
-    caught.unwrap_or_else(|message| Ending::Panicked(panicked(message)))
 }

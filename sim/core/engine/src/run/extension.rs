@@ -2,6 +2,7 @@
 
 use super::outcome::RunOutcome;
 use crate::environment::host_event::HostOrder;
+use crate::simulator::Inspector;
 use crate::simulator::Simulator;
 use crate::spec::Plan;
 use std::collections::BTreeMap;
@@ -27,7 +28,7 @@ pub trait Extension: Send {
     /// Appends each check's result to `checks`. The finding is undecided if such a log may exist.
     fn search_log(
         &self,
-        simulator: &Simulator,
+        run: &Inspector<'_>,
         options: &Options,
         checks: &mut Vec<CheckReport>,
     ) -> Result<CommittedLog, Box<Finding>>;

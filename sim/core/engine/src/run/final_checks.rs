@@ -4,6 +4,8 @@ use super::extension::Extension;
 use super::history_checks::check_history;
 use super::{custom_schemes, lost_ensembles};
 use crate::environment::{panics, real_time};
+use crate::record::committed_log::Log;
+use crate::simulator::Inspector;
 use crate::simulator::{Ending, Simulator};
 use std::panic::AssertUnwindSafe;
 use std::time::Duration;
@@ -51,7 +53,9 @@ impl FinalChecks {
             let failure = diagnosis!(CheckPanicked, "a check panicked: {message}");
             *ending = Ending::Panicked(failure.with_error(&message));
         }
-        checks.reports.push(liveness_report(simulator, ending));
+        checks
+            .reports
+            .push(liveness_report(&simulator.inspector(), ending));
         checks
     }
 
@@ -62,7 +66,7 @@ impl FinalChecks {
         extension: Option<&dyn Extension>,
     ) {
         let backend = simulator.servers.backend();
-        backend.check_final_state(simulator);
+        backend.check_final_state(&mut simulator.server_context());
         let invariants = simulator.checks.invariants();
         if let Some((violation, cause)) = invariants.violation().zip(invariants.cause()) {
             (self.findings).push(Finding::of(Class::Safety, violation, cause));
@@ -74,13 +78,15 @@ impl FinalChecks {
         simulator.checks.reset(&simulator.plan);
         let started = real_time::now();
         let first_report = self.reports.len();
-        let in_history = self.check_clients(simulator, options, extension);
-        if in_history.is_empty() || !self.blame_custom_scheme(simulator, first_report) {
+        let committed = simulator.servers.take_log();
+        let in_history = self.check_clients(&simulator.inspector(), committed, options, extension);
+        if in_history.is_empty() || !self.blame_custom_scheme(&simulator.inspector(), first_report)
+        {
             self.findings.extend(in_history);
         }
         self.history_time = started.elapsed();
         // A violation in the clients' history takes precedence over one that the backend found.
-        (self.findings).extend(backend.report_checks(simulator, &mut self.reports));
+        (self.findings).extend(backend.report_checks(&simulator.inspector(), &mut self.reports));
         // A fault of the servers or an overlap of claims may explain a finding of the test's own.
         for (entry, finding) in simulator.clients.perform_test_checks() {
             self.reports.push(entry);
@@ -91,21 +97,22 @@ impl FinalChecks {
     /// Checks the clients' history, and returns its violations, the earliest first.
     fn check_clients(
         &mut self,
-        simulator: &mut Simulator,
+        run: &Inspector<'_>,
+        committed: Log,
         options: &Options,
         extension: Option<&dyn Extension>,
     ) -> Vec<Finding> {
         // The requests on a test's raw connections are not in the history, so the committed log
         // would contain unexplained transactions.
-        if simulator.clients.have_raw_connections() {
+        if run.clients.have_raw_connections() {
             return Vec::new();
         }
-        if !simulator.plan.ensemble.is_opaque() {
+        if !run.plan.ensemble.is_opaque() {
             let (log, cited) = (&mut self.log, &mut self.cited_events);
-            return check_history(simulator, options, &mut self.reports, log, cited);
+            return check_history(run, committed, options, &mut self.reports, log, cited);
         }
         let extension = extension.expect("only real servers can lack ZAB");
-        match extension.search_log(simulator, options, &mut self.reports) {
+        match extension.search_log(run, options, &mut self.reports) {
             Ok(witness) => self.log = Some(witness),
             Err(proven) if proven.class == Class::Safety => return vec![*proven],
             Err(doubt) => self.findings.push(*doubt),
@@ -115,9 +122,9 @@ impl FinalChecks {
 
     /// Makes a failure of the history checks undecided, if a plugin of real servers may explain it.
     /// Their reports start at the index `first_report`. Returns whether there is such a plugin.
-    fn blame_custom_scheme(&mut self, simulator: &Simulator, first_report: usize) -> bool {
-        let servers = simulator.plan.ensemble.real_servers.as_ref();
-        let history = simulator.recorder.history();
+    fn blame_custom_scheme(&mut self, run: &Inspector<'_>, first_report: usize) -> bool {
+        let servers = run.plan.ensemble.real_servers.as_ref();
+        let history = run.recorder.history();
         let Some(scheme) = servers.and_then(|_| custom_schemes::accepted(history)) else {
             return false;
         };
@@ -127,7 +134,7 @@ impl FinalChecks {
              authentication scheme {}, whose rules zabsim does not know; use `digest` in tests",
             quoted(scheme)
         );
-        let finding = Finding::new(Limitation, Class::Incomplete, simulator.now, found);
+        let finding = Finding::new(Limitation, Class::Incomplete, run.now, found);
         self.findings.push(finding);
         self.reports.truncate(first_report);
         self.cited_events.clear();
@@ -183,13 +190,8 @@ impl FinalChecks {
 
 /// Reports the liveness phase as a check. The examined items are the leader and every surviving
 /// client.
-fn liveness_report(simulator: &Simulator, ending: &Ending) -> CheckReport {
-    let examined = simulator
-        .clients
-        .iter()
-        .filter(|client| client.alive)
-        .count() as u64
-        + 1;
+fn liveness_report(run: &Inspector<'_>, ending: &Ending) -> CheckReport {
+    let examined = run.clients.iter().filter(|client| client.alive).count() as u64 + 1;
     let (examined, detail) = match ending {
         Ending::Finished { all_returned: true } => (examined, "all clients finished"),
         Ending::Finished { .. } => (

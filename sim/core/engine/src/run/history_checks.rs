@@ -2,7 +2,9 @@
 //! ZooKeeper, and applies them to a run's history or to a segment of it.
 
 use super::lost_ensembles;
-use crate::simulator::{Ending, Simulator};
+use crate::record::committed_log::Log;
+use crate::simulator::Ending;
+use crate::simulator::Inspector;
 use crate::spec::Plan;
 use zabsim_collections::CompactSort;
 use zabsim_guarantees::checks::Pieces;
@@ -73,36 +75,36 @@ fn model_settings(plan: &Plan) -> Settings {
 }
 
 /// Returns the facts about the run that the history checks need.
-pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
-    let ensemble = &simulator.plan.ensemble;
-    let mut options =
-        Options {
-            // A real leader responds to its own clients' syncs from its applied tree, which can lag
-            // a follower's tree. The checks allow this lag only for an ensemble of real servers.
-            leader_may_lag: ensemble.real_servers.is_some() && ensemble.servers() > 1,
-            // If the servers do not use ZAB, zabsim cannot tell whether every response and watch
-            // event has been delivered.
-            quiet_end: !ensemble.is_opaque()
-                && *ending == Ending::Finished { all_returned: true }
-                && !simulator.inspector().may_owe_events(),
-            staleness: Some(Staleness {
-                bound_ms: staleness_bound_us(&simulator.plan).div_ceil(1_000),
-                unrest: simulator
-                    .faults
-                    .disrupted_periods(simulator.now, &simulator.clients),
+pub(super) fn check_options(run: &Inspector<'_>, ending: &Ending) -> Options {
+    let ensemble = &run.plan.ensemble;
+    let mut options = Options {
+        // A real leader responds to its own clients' syncs from its applied tree, which can lag
+        // a follower's tree. The checks allow this lag only for an ensemble of real servers.
+        leader_may_lag: ensemble.real_servers.is_some() && ensemble.servers() > 1,
+        // If the servers do not use ZAB, zabsim cannot tell whether every response and watch
+        // event has been delivered.
+        quiet_end: !ensemble.is_opaque()
+            && *ending == Ending::Finished { all_returned: true }
+            && !run.may_owe_events(),
+        staleness: Some(Staleness {
+            bound_ms: staleness_bound_us(run.plan).div_ceil(1_000),
+            unrest: run.faults.disrupted_periods(run.now, run.clients),
+        }),
+        settings: model_settings(run.plan),
+        identities: vec![Id::new("ip", zabsim_server::CLIENT_ADDRESS)],
+        unaware: run.clients.unaware(run.now, run.recorder),
+        own_writes_first: run.plan.ensemble.real_servers.is_none(),
+        events_name_changes: run
+            .plan
+            .ensemble
+            .real_servers
+            .as_ref()
+            .is_none_or(|servers| {
+                !servers.mixes_versions() && name_changes(run.recorder.history())
             }),
-            settings: model_settings(&simulator.plan),
-            identities: vec![Id::new("ip", zabsim_server::CLIENT_ADDRESS)],
-            unaware: simulator
-                .clients
-                .unaware(simulator.now, &simulator.recorder),
-            own_writes_first: simulator.plan.ensemble.real_servers.is_none(),
-            events_name_changes: simulator.plan.ensemble.real_servers.as_ref().is_none_or(
-                |servers| !servers.mixes_versions() && name_changes(simulator.recorder.history()),
-            ),
-            ..Options::default()
-        };
-    for (client, address) in simulator.clients.client_addresses() {
+        ..Options::default()
+    };
+    for (client, address) in run.clients.client_addresses() {
         options.set_client_address(client, address);
     }
     options
@@ -112,17 +114,17 @@ pub(super) fn check_options(simulator: &Simulator, ending: &Ending) -> Options {
 /// checks reached in earlier calls. The returned flag is true if a self-contained segment of the
 /// history ends here, so that later calls can skip it.
 pub fn check_segment(
-    simulator: &mut Simulator,
+    run: &Inspector<'_>,
     pieces: &mut Pieces,
     since: Time,
 ) -> (Vec<zabsim_guarantees::checks::Report>, bool) {
     // Requests may still be in flight, so pass an ending for which the checks do not expect
     // everything to have been delivered.
-    let options = check_options(simulator, &Ending::Violated);
-    if !simulator.servers.log().lost.is_empty() {
-        let (history, log) = (simulator.recorder.history(), simulator.servers.log());
+    let options = check_options(run, &Ending::Violated);
+    if !run.servers.log().lost.is_empty() {
+        let (history, log) = (run.recorder.history(), run.servers.log());
         let all = lost_ensembles::check(
-            simulator,
+            run,
             history,
             &log.lost,
             log.committed_so_far(),
@@ -131,20 +133,17 @@ pub fn check_segment(
         );
         return (all.into_iter().map(|item| item.report).collect(), false);
     }
-    let ends_segment = simulator.inspector().is_quiescent();
-    let (history, log) = (
-        simulator.recorder.history(),
-        simulator.servers.log().committed_so_far(),
-    );
+    let ends_segment = run.is_quiescent();
+    let (history, log) = (run.recorder.history(), run.servers.log().committed_so_far());
     pieces.check(history, log, &options, since, ends_segment)
 }
 
 /// Takes the run's API log.
-fn api_log(simulator: &Simulator) -> ApiLog {
-    let built_in = (simulator.clients.iter()).filter(|client| client.external.is_none());
+fn api_log(run: &Inspector<'_>) -> ApiLog {
+    let built_in = (run.clients.iter()).filter(|client| client.external.is_none());
     ApiLog {
         clients: built_in.map(|client| client.id).collect(),
-        records: simulator.recorder.api_log().close(),
+        records: run.recorder.api_log().close(),
     }
 }
 
@@ -152,13 +151,13 @@ fn api_log(simulator: &Simulator) -> ApiLog {
 /// the earliest first. Appends each check's result to `checks` and stores the committed log in `log`.
 /// `cited_events` receives the indexes of the history events that the violation involves.
 pub(super) fn check_history(
-    simulator: &mut Simulator,
+    run: &Inspector<'_>,
+    mut committed: Log,
     options: &Options,
     checks: &mut Vec<CheckReport>,
     log: &mut Option<CommittedLog>,
     cited_events: &mut Vec<u32>,
 ) -> Vec<Finding> {
-    let mut committed = simulator.servers.take_log();
     let lost = std::mem::take(&mut committed.lost);
     let witness = match committed.into_committed_log() {
         Ok(witness) => witness,
@@ -168,26 +167,26 @@ pub(super) fn check_history(
                 "cannot decode a committed transaction: {reason}"
             );
             let found = found.with_error(reason);
-            let finding = Finding::new("committed-log", Class::Safety, simulator.now, found);
+            let finding = Finding::new("committed-log", Class::Safety, run.now, found);
             return vec![finding];
         }
     };
     let witness = log.insert(witness);
     let all = match lost.is_empty() {
         true => {
-            let tree = simulator.servers.initial_tree().map(|tree| &**tree);
-            let access = simulator.plan.ensemble.access_control();
+            let tree = run.servers.initial_tree().map(|tree| &**tree);
+            let access = run.plan.ensemble.access_control();
             diagnose_run(
                 Start { tree, access },
-                simulator.recorder.history(),
-                &api_log(simulator),
+                run.recorder.history(),
+                &api_log(run),
                 Some(witness),
                 options,
             )
         }
         false => lost_ensembles::check(
-            simulator,
-            simulator.recorder.history(),
+            run,
+            run.recorder.history(),
             &lost,
             witness,
             options,

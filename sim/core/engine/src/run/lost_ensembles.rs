@@ -5,7 +5,7 @@
 //! are therefore checked together, with the events of the last ensemble.
 
 use crate::record::committed_log::LostEnsemble;
-use crate::simulator::Simulator;
+use crate::simulator::Inspector;
 use std::cmp::Ordering;
 use zabsim_collections::Lookup;
 use zabsim_guarantees::checks::Diagnosed;
@@ -16,7 +16,7 @@ use zabsim_types::{ErrorCode, HistoryEvent, HistoryKind, Op, SessionId, Time};
 /// Runs every history check on each ensemble of the run, and returns one merged report for each
 /// check. `log` is the current ensemble's log. Only violations at or after `since` count.
 pub(super) fn check(
-    simulator: &Simulator,
+    run: &Inspector<'_>,
     history: &[HistoryEvent],
     lost: &[LostEnsemble],
     log: &CommittedLog,
@@ -41,10 +41,8 @@ pub(super) fn check(
             ..options.clone()
         };
         let mut pieces = match lost.get(ensemble) {
-            Some(lost) => simulator
-                .servers
-                .pieces_from(&simulator.plan, lost.start.as_ref()),
-            None => simulator.servers.new_pieces(&simulator.plan),
+            Some(lost) => run.servers.pieces_from(run.plan, lost.start.as_ref()),
+            None => run.servers.new_pieces(run.plan),
         };
         let (reports, _) = pieces.diagnose(&events, log, &options, since, false);
         for mut found in reports {

@@ -4,6 +4,7 @@ use crate::simulator::{Ending, NOTIFY_TICKS_MAX, Simulator, TURN_US_MAX};
 use crate::spec::Plan;
 use crate::spec::settings::LIMIT_TICKS_MAX;
 use zabsim_types::{Time, diagnosis};
+use zabsim_types::{run::Topic, timeline::TimelineEvent};
 
 /// The number of ticks within which an ensemble must serve again after all faults end.
 const LIVENESS_TICKS: u64 = 60;
@@ -43,7 +44,21 @@ pub fn finish(simulator: &mut Simulator) -> Ending {
         simulator.heal();
     }
     match settle(simulator) {
-        Ending::Finished { .. } if simulator.servers.backend().start_final_reads(simulator) => {
+        Ending::Finished { .. }
+            if let Some(program) = simulator.servers.backend().final_reads() =>
+        {
+            let serving = simulator
+                .servers
+                .iter()
+                .filter(|server| !server.stays_broken);
+            for id in Vec::from_iter(serving.map(|server| server.id)) {
+                let client = simulator.client_context().new_client_of(vec![id]);
+                let event = TimelineEvent::FinalReads {
+                    client: simulator.clients[client].name(),
+                };
+                (simulator.recorder).log_event(simulator.now, Topic::Phase, id, &event);
+                simulator.start_program(client, program());
+            }
             settle(simulator)
         }
         // A run that was cut short by the history limit is not stuck. Its clients may be waiting

@@ -8,6 +8,7 @@ use super::overlaps::holder_at_fault;
 use crate::environment::real_time;
 use crate::record::coverage::history_marks;
 use crate::record::{claims, client_timeline, downtime, violation_writes};
+use crate::simulator::Inspector;
 use crate::simulator::{Ending, Simulator};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -34,7 +35,7 @@ pub(super) fn conclude(
         .clients
         .capture_process_opportunities(&simulator.recorder);
     let checks_started = real_time::now();
-    let options = check_options(&simulator, &ending);
+    let options = check_options(&simulator.inspector(), &ending);
     let mut checks = FinalChecks::run(&mut simulator, &options, &mut ending, extension);
     let checks_time =
         checks_started.elapsed() + Duration::from_nanos(simulator.checks.elapsed_ns());
@@ -51,7 +52,13 @@ pub(super) fn conclude(
     if let Some(finding) = decisive.filter(|finding| finding.verdict == Verdict::Fail) {
         timeline.extend(named_writes(finding, &records.history, &programs));
     }
-    let timeline = add_clients(timeline, &simulator, &records.history, &options, &programs);
+    let timeline = add_clients(
+        timeline,
+        &simulator.inspector(),
+        &records.history,
+        &options,
+        &programs,
+    );
     let recording = simulator.recorder.take_diagram().map(|recorder| {
         let lanes = (
             simulator.servers.len() as u8,
@@ -71,7 +78,7 @@ pub(super) fn conclude(
     let inputs = simulator.clients.finish_inputs();
     // External clients and a test's clients are not in the plan.
     let clients = match inputs.is_some() || simulator.clients.has_test_driver() {
-        true => distinct_clients(&simulator, &programs),
+        true => distinct_clients(&simulator.inspector(), &programs),
         false => simulator.plan.clients,
     };
     let (plan, seed) = (simulator.plan.clone(), simulator.branches.run_seed);
@@ -166,22 +173,22 @@ fn named_writes(
 /// Merges the connections, claims and operations of the clients and programs into the timeline.
 fn add_clients(
     mut timeline: Vec<TimelineEntry>,
-    simulator: &Simulator,
+    run: &Inspector<'_>,
     history: &[HistoryEvent],
     options: &Options,
     programs: &[ProgramLane],
 ) -> Vec<TimelineEntry> {
-    let crashed = simulator.clients.iter().filter(|client| !client.alive);
+    let crashed = run.clients.iter().filter(|client| !client.alive);
     let crashed = crashed.map(|client| client.id).collect();
-    timeline.extend(simulator.clients.peer_connection_entries(simulator.now));
+    timeline.extend(run.clients.peer_connection_entries(run.now));
     timeline.extend(claims::lines(history, &options.unaware));
     client_timeline::merge(timeline, history, &crashed, programs)
 }
 
 /// Counts the clients. A program counts once, however many sessions it opens over its restarts.
-fn distinct_clients(simulator: &Simulator, programs: &[ProgramLane]) -> u32 {
+fn distinct_clients(run: &Inspector<'_>, programs: &[ProgramLane]) -> u32 {
     let reconnects = programs.iter().map(|it| it.clients.len().saturating_sub(1));
-    (simulator.clients.len() - reconnects.sum::<usize>()) as u32
+    (run.clients.len() - reconnects.sum::<usize>()) as u32
 }
 
 /// Returns the IDs of the bugs in catalog order.

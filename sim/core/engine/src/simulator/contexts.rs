@@ -49,6 +49,31 @@ pub struct ClientContext<'a> {
     pub(super) servers: &'a Servers,
 }
 
+/// Changes a server's disk, host or role without stepping it. The backends of servers use it.
+pub struct ServerContext<'a> {
+    /// The plan.
+    pub plan: &'a Plan,
+    /// The virtual time.
+    pub now: Time,
+    /// The ensemble.
+    pub servers: &'a mut Servers,
+    /// The machines of real servers and programs, if the run has any.
+    pub hosts: &'a mut Option<Box<dyn HostSet>>,
+    /// The pending events.
+    pub queue: &'a mut Queue,
+    /// The network between the servers and their clients.
+    pub net: &'a mut Net,
+    /// The failures that have halted the run.
+    pub control: &'a mut Control,
+    /// The trace, history and timeline so far.
+    pub recorder: &'a mut Recorder,
+    /// The pending and active faults.
+    pub faults: &'a mut Faults,
+    pub(super) checks: &'a mut StepChecks,
+    /// The clients.
+    pub clients: &'a Clients,
+}
+
 /// Passes the servers' events to the step checks, and halts the run at a violation.
 pub struct Checker<'a> {
     pub(super) plan: &'a Plan,
@@ -75,16 +100,25 @@ pub struct Observer<'a> {
     pub(super) hosts: &'a Option<Box<dyn HostSet>>,
 }
 
-/// Decides whether a run has finished, and explains why it has not. It changes nothing.
+/// Decides whether a run has finished, explains why it has not, and checks its history. It changes
+/// nothing.
 pub struct Inspector<'a> {
-    pub(super) plan: &'a Plan,
-    pub(super) now: Time,
-    pub(super) servers: &'a Servers,
-    pub(super) clients: &'a Clients,
-    pub(super) faults: &'a Faults,
-    pub(super) net: &'a Net,
-    pub(super) hosts: &'a Option<Box<dyn HostSet>>,
-    pub(super) recorder: &'a Recorder,
+    /// The plan.
+    pub plan: &'a Plan,
+    /// The virtual time.
+    pub now: Time,
+    /// The ensemble.
+    pub servers: &'a Servers,
+    /// The clients.
+    pub clients: &'a Clients,
+    /// The pending and active faults.
+    pub faults: &'a Faults,
+    /// The network between the servers and their clients.
+    pub net: &'a Net,
+    /// The machines of real servers and programs, if the run has any.
+    pub hosts: &'a Option<Box<dyn HostSet>>,
+    /// The trace, history and timeline so far.
+    pub recorder: &'a Recorder,
 }
 
 impl Simulator {
@@ -104,6 +138,24 @@ impl Simulator {
             recorder: &mut self.recorder,
             control: &mut self.control,
             servers: &self.servers,
+        }
+    }
+
+    /// Borrows what the backends of servers use.
+    #[inline(always)]
+    pub fn server_context(&mut self) -> ServerContext<'_> {
+        ServerContext {
+            plan: &self.plan,
+            now: self.now,
+            servers: &mut self.servers,
+            hosts: &mut self.hosts,
+            queue: &mut self.queue,
+            net: &mut self.net,
+            control: &mut self.control,
+            recorder: &mut self.recorder,
+            faults: &mut self.faults,
+            checks: &mut self.checks,
+            clients: &self.clients,
         }
     }
 
@@ -185,6 +237,25 @@ impl Injector<'_> {
             faults: self.faults,
             net: self.net,
             hosts: self.hosts,
+        }
+    }
+}
+
+impl ServerContext<'_> {
+    /// Borrows what the step checks use.
+    #[inline(always)]
+    pub(super) fn checker(&mut self) -> Checker<'_> {
+        Checker {
+            plan: self.plan,
+            now: self.now,
+            checks: self.checks,
+            control: self.control,
+            servers: self.servers,
+            clients: self.clients,
+            faults: self.faults,
+            net: self.net,
+            queue: self.queue,
+            recorder: self.recorder,
         }
     }
 }

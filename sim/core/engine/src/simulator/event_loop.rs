@@ -145,9 +145,9 @@ impl Simulator {
         self.clients
             .complete_leader_requests(self.now, &self.servers);
         self.run_programs();
-        self.record_server_states();
+        self.server_context().record_server_states();
         self.checker().check_waits();
-        self.schedule_hosts();
+        self.server_context().schedule_hosts();
     }
 
     /// Delivers the next item in one direction of a link.

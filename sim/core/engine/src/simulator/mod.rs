@@ -37,7 +37,7 @@ pub use branches::Position;
 pub use checks::StepChecks;
 pub use clients::put_in_order;
 pub(crate) use clients::{TestMode, test_requests};
-pub use contexts::{Checker, ClientContext, Injector, Inspector, Observer};
+pub use contexts::{Checker, ClientContext, Injector, Inspector, Observer, ServerContext};
 pub(crate) use control::Ending;
 pub use faults::TURN_US_MAX;
 pub use phases::LAST_READS;

@@ -439,7 +439,9 @@ impl Simulator {
                 continue;
             }
             if !self.servers[server].is_up() {
-                self.servers.backend().repair(self, server);
+                self.servers
+                    .backend()
+                    .repair(&mut self.server_context(), server);
                 self.servers
                     .start_server_at(self.now, &mut self.queue, server, 0);
             }
@@ -447,7 +449,7 @@ impl Simulator {
         self.clients.ask_to_finish();
         self.clients.end_scripted_ops(&self.faults);
         self.inspector().assert_healed();
-        self.record_server_states();
+        self.server_context().record_server_states();
     }
 
     /// Drops all tasks and returns the trace hash, with the trace lines if they were kept.

@@ -9,7 +9,7 @@ use crate::spec::{Expectation, ProgramKind};
 use regex::Regex;
 use zabsim_engine::environment::external::{ExternalInput, ProgramEnd, ProgramEvent};
 use zabsim_engine::environment::host_event::HostEvent;
-use zabsim_engine::simulator::Simulator;
+use zabsim_engine::simulator::Inspector;
 use zabsim_engine::spec::lines::{is_progress_report, plain_line};
 use zabsim_model::first_overlap;
 use zabsim_properties::{Instance, Observed, assertions};
@@ -87,33 +87,33 @@ impl FailureWatch {
     }
 
     /// Whether the run has failed, and should end now.
-    pub(super) fn should_end(&mut self, simulator: &Simulator) -> bool {
-        let (inputs, history) = (simulator.clients.inputs(), simulator.recorder.history());
+    pub(super) fn should_end(&mut self, run: &Inspector<'_>) -> bool {
+        let (inputs, history) = (run.clients.inputs(), run.recorder.history());
         let examined = std::mem::replace(&mut self.examined, (inputs.len(), history.len()));
         for (position, (at, input)) in inputs.iter().enumerate().skip(examined.0) {
             if let ExternalInput::Program(id, event) = input {
-                let original = simulator.recorder.redaction.original(position);
+                let original = run.recorder.redaction.original(position);
                 self.observe(*at, id.0 as usize - 1, original.unwrap_or(event));
             }
         }
         let is_claim = |it: &&HistoryEvent| matches!(it.kind, HistoryKind::Claim(_));
         self.claims
             .extend(history.iter().skip(examined.1).filter(is_claim).cloned());
-        let supervisor = Hosts::of(simulator.hosts.as_deref())
+        let supervisor = Hosts::of(run.hosts.as_deref())
             .expect("the run has hosts")
             .supervisor();
         if supervisor.has_crash_loop() {
-            self.program_failed_at.get_or_insert(simulator.now);
+            self.program_failed_at.get_or_insert(run.now);
         }
         // After the heal, the other properties would blame the programs for a short recovery.
         let property_failed_at = self
             .property_failed_at
-            .filter(|_| !simulator.faults.are_healed() && !self.has_periodic_property);
+            .filter(|_| !run.faults.are_healed() && !self.has_periodic_property);
         let mut failures = self.program_failed_at.into_iter().chain(property_failed_at);
         // A service that keeps failing may be the cause, so wait for the end of its probation.
-        failures.any(|at| simulator.now >= at.plus(AFTERMATH_US))
-            && supervisor.probation_end(simulator.now).is_none()
-            || self.has_complete_overlap(simulator)
+        failures.any(|at| run.now >= at.plus(AFTERMATH_US))
+            && supervisor.probation_end(run.now).is_none()
+            || self.has_complete_overlap(run)
     }
 
     fn observe(&mut self, at: Time, copy: usize, event: &ProgramEvent) {
@@ -142,22 +142,17 @@ impl FailureWatch {
     }
 
     /// Whether an overlap of claims is a violation, and has ended or lasted for long enough.
-    fn has_complete_overlap(&mut self, simulator: &Simulator) -> bool {
-        let (count, now) = (self.claims.len(), simulator.now);
+    fn has_complete_overlap(&mut self, run: &Inspector<'_>) -> bool {
+        let (count, now) = (self.claims.len(), run.now);
         if count < self.next_search.0 && self.next_search.1.is_none_or(|due| now < due) {
             return false;
         }
         // The final check needs one committed log for the whole run.
-        let has_new_log = !simulator.servers.log().lost.is_empty();
-        if simulator.plan.ensemble.is_opaque() || simulator.plan.data_loss_allowed || has_new_log {
+        let has_new_log = !run.servers.log().lost.is_empty();
+        if run.plan.ensemble.is_opaque() || run.plan.data_loss_allowed || has_new_log {
             return false;
         }
-        let overlap = first_overlap(
-            &self.claims,
-            &simulator
-                .clients
-                .unaware(simulator.now, &simulator.recorder),
-        );
+        let overlap = first_overlap(&self.claims, &run.clients.unaware(run.now, run.recorder));
         let complete_at = overlap.map(|(at, until)| until.min(at.plus(OVERLAP_US_MAX)));
         self.next_search = (count + 1 + count / CLAIMS_PER_SEARCH, complete_at);
         complete_at.is_some_and(|at| at <= now)

@@ -17,6 +17,7 @@ use zabsim_engine::environment::program::Program;
 use zabsim_engine::record::redaction::Redaction;
 use zabsim_engine::run::RunOutcome;
 use zabsim_engine::run::extension::{Extension, RunFacts};
+use zabsim_engine::simulator::Inspector;
 use zabsim_engine::simulator::Simulator;
 use zabsim_engine::spec::Plan;
 use zabsim_model::{CommittedLog, Options};
@@ -91,11 +92,11 @@ impl Extension for HostExtension {
 
     fn search_log(
         &self,
-        simulator: &Simulator,
+        run: &Inspector<'_>,
         options: &Options,
         checks: &mut Vec<CheckReport>,
     ) -> Result<CommittedLog, Box<Finding>> {
-        log_search::search(simulator, options, checks)
+        log_search::search(run, options, checks)
     }
 
     fn take_machine_problem(&self) -> Option<Diagnosis> {

@@ -255,7 +255,7 @@ impl<'a> Live<'a> {
     /// The history so far then cannot affect later events, so it is not checked again until the run
     /// ends.
     pub fn check_since(&mut self, since: Time) -> (Vec<CheckReport>, bool) {
-        check_segment(self.simulator, &mut self.pieces, since)
+        check_segment(&self.simulator.inspector(), &mut self.pieces, since)
     }
 
     /// Whether any claim was made or still held at or after `since`.
@@ -273,7 +273,10 @@ impl<'a> Live<'a> {
     /// Whether every running server serves clients. A server that rejoins does not serve until it
     /// has applied its history.
     pub fn all_serve(&self) -> bool {
-        self.simulator.servers.backend().all_serve(self.simulator)
+        self.simulator
+            .servers
+            .backend()
+            .all_serve(&self.simulator.inspector())
     }
 }
 

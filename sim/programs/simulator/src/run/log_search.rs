@@ -2,28 +2,22 @@
 //! searches for a log that explains the clients' history, in the same way as for a history that is
 //! imported from a file.
 
-use zabsim_engine::simulator::Simulator;
+use zabsim_engine::simulator::Inspector;
 use zabsim_model::znode::{self, Settings};
 use zabsim_model::{CommittedLog, Options, Start, write_history};
 use zabsim_types::run::{CheckReport, Class, Finding, Verdict, Violation};
 
 /// Searches for a log and appends each check's result to `checks`.
 pub(super) fn search(
-    simulator: &Simulator,
+    run: &Inspector<'_>,
     options: &Options,
     checks: &mut Vec<CheckReport>,
 ) -> Result<CommittedLog, Box<Finding>> {
     let mut file = Vec::new();
-    let access = simulator.plan.ensemble.access_control();
+    let access = run.plan.ensemble.access_control();
     let start = Start { tree: None, access };
-    write_history(
-        start,
-        &mut file,
-        options,
-        simulator.recorder.history(),
-        None,
-    )
-    .expect("writing to memory cannot fail");
+    write_history(start, &mut file, options, run.recorder.history(), None)
+        .expect("writing to memory cannot fail");
     let settings = Settings {
         options: Some(options.clone()),
         ..Settings::default()
@@ -46,7 +40,7 @@ pub(super) fn search(
             .find(|one| one.name == conflict.check);
         let found = named.and_then(|report| report.violation.as_ref());
         Violation {
-            at_ms: found.map_or(simulator.now.as_ms(), |violation| violation.at_ms),
+            at_ms: found.map_or(run.now.as_ms(), |violation| violation.at_ms),
             check: conflict.check.into(),
             message: conflict.sentence,
         }

@@ -17,6 +17,7 @@ use zabsim_engine::run::RunOutcome;
 use zabsim_engine::simulator::{Simulator, TURN_US_MAX};
 use zabsim_engine::spec::{FaultSelection, Plan, RequiredHolder, TIMEOUT_US_MAX};
 use zabsim_machine::supervisor::{Input, Supervisor};
+use zabsim_types::HistoryEvent;
 use zabsim_types::{HistoryKind, ProgramId, SessionChange, Time, Zxid};
 
 /// The latest virtual time at which programs start, in microseconds. They normally start as soon as
@@ -192,7 +193,7 @@ fn run_phases(
         is_cut_short = is_cut_short
             || watch
                 .as_mut()
-                .is_some_and(|it| it.should_end(live.simulator));
+                .is_some_and(|it| it.should_end(&live.simulator.inspector()));
         !is_cut_short && !live.is_over()
     };
 
@@ -269,7 +270,7 @@ fn run_recovery(
         return None;
     }
     live.hosts().supervise(Input::EndFaults);
-    let session_us = longest_session_us(live.simulator);
+    let session_us = longest_session_us(live.simulator.recorder.history());
     if session_us > 0 {
         let end = live.now().plus(session_us + TAKEOVER_US);
         live.hosts().supervise(Input::ExcuseFailuresUntil(end));
@@ -312,8 +313,8 @@ fn run_recovery(
 }
 
 /// Returns the longest session timeout that a server has granted, in microseconds.
-fn longest_session_us(simulator: &Simulator) -> u64 {
-    let history = simulator.recorder.history().iter();
+fn longest_session_us(history: &[HistoryEvent]) -> u64 {
+    let history = history.iter();
     let timeouts_ms = history.filter_map(|event| match event.kind {
         HistoryKind::Session {
             change: SessionChange::Connected { timeout_ms, .. },

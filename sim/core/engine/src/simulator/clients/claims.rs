@@ -6,11 +6,11 @@
 //! `claim.rs` in `zabsim-types` describes the design.
 
 use crate::record::trace::{Actor, Entry};
+use crate::simulator::ClientContext;
 use crate::simulator::clients::Clients;
 use crate::simulator::recorder::Recorder;
 use crate::simulator::recorder::record_size;
 use crate::simulator::servers::Servers;
-use crate::simulator::{ClientContext, Simulator};
 use crate::spec::Plan;
 use std::sync::Arc;
 use zabsim_collections::SortedMap;
@@ -366,9 +366,7 @@ impl ClientContext<'_> {
             self.release(who, what);
         }
     }
-}
 
-impl Simulator {
     /// Makes a claim for a control command, or releases the claim if `end` is `None`. Returns a
     /// description, or `None` if the claim to release was not open.
     pub(in crate::simulator) fn external_claim(
@@ -388,11 +386,11 @@ impl Simulator {
                     grace_us,
                     line: None,
                 };
-                self.client_context().claim(claimant, what, terms);
+                self.claim(claimant, what, terms);
                 Some(format!("{who} holds {text}"))
             }
             None => {
-                let was_held = self.client_context().release(claimant, what);
+                let was_held = self.release(claimant, what);
                 was_held.then(|| format!("{who} no longer holds {text}"))
             }
         }

@@ -314,6 +314,26 @@ impl ClientContext<'_> {
         external.by_session.remove(&former?.session);
         Some(index)
     }
+
+    /// Adds `bytes` to the record's estimated size. Adds a timeline entry when the size reaches the
+    /// limit. A run with programs is then undecided, because they cannot finish.
+    pub(in crate::simulator) fn add_to_record(&mut self, bytes: u64) {
+        let was_full = self.clients.is_record_full();
+        let external = self.clients.external_mut();
+        external.recorded_bytes += bytes;
+        let mib = external.settings.record_bytes_max >> 20;
+        if !was_full && self.clients.is_record_full() {
+            let what = format!(
+                "the recording reaches its limit of {mib} MiB; later client activity is \
+                     not checked"
+            );
+            self.recorder.log_text(self.now, Topic::Phase, "", what);
+            if !self.clients.programs().is_empty() {
+                let reason = format!("their traffic and output reached the limit of {mib} MiB");
+                self.control.halt_at_limitation("the programs", &reason);
+            }
+        }
+    }
 }
 
 impl Simulator {
@@ -334,8 +354,12 @@ impl Simulator {
             .inputs
             .push((now, input.clone()));
         match &input {
-            ExternalInput::Frame(_, frame) => self.add_to_record(record_size::of_frame(frame)),
-            ExternalInput::Program(_, event) => self.add_to_record(record_size::of_program(event)),
+            ExternalInput::Frame(_, frame) => self
+                .client_context()
+                .add_to_record(record_size::of_frame(frame)),
+            ExternalInput::Program(_, event) => self
+                .client_context()
+                .add_to_record(record_size::of_program(event)),
             _ => {}
         }
         let result = match input {
@@ -386,6 +410,7 @@ impl Simulator {
                 end,
                 grace_us,
             } => self
+                .client_context()
                 .external_claim(what, who, end, grace_us)
                 .map(Injected::Applied),
             ExternalInput::Heal => {
@@ -394,31 +419,11 @@ impl Simulator {
             }
         };
         self.run_programs();
-        self.record_server_states();
-        self.schedule_hosts();
+        self.server_context().record_server_states();
+        self.server_context().schedule_hosts();
         self.recorder
             .drop_unrecorded_data(&mut self.servers, &mut self.clients);
         result
-    }
-
-    /// Adds `bytes` to the record's estimated size. Adds a timeline entry when the size reaches the
-    /// limit. A run with programs is then undecided, because they cannot finish.
-    pub(in crate::simulator) fn add_to_record(&mut self, bytes: u64) {
-        let was_full = self.clients.is_record_full();
-        let external = self.clients.external_mut();
-        external.recorded_bytes += bytes;
-        let mib = external.settings.record_bytes_max >> 20;
-        if !was_full && self.clients.is_record_full() {
-            let what = format!(
-                "the recording reaches its limit of {mib} MiB; later client activity is \
-                     not checked"
-            );
-            self.recorder.log_text(self.now, Topic::Phase, "", what);
-            if self.branches.has_programs {
-                let reason = format!("their traffic and output reached the limit of {mib} MiB");
-                self.control.halt_at_limitation("the programs", &reason);
-            }
-        }
     }
 
     /// Expires a session at the leader and, for a local session, also at the session's own server.

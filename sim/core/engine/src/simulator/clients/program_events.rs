@@ -365,7 +365,9 @@ impl Simulator {
                     .recorder
                     .log_text(self.now, Topic::Process, name, summary);
             }
-            HostEvent::Preempted(preemption) => return self.log_preemption(name, preemption),
+            HostEvent::Preempted(preemption) => {
+                return self.client_context().log_preemption(name, preemption);
+            }
             HostEvent::Instrumented(method) => {
                 let event = TimelineEvent::Instrumented { method };
                 return self

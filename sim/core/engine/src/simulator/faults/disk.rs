@@ -97,7 +97,8 @@ impl Simulator {
                 ..FaultOutcome::default()
             },
             Decision::Inject => {
-                self.notify_checks_of_damage(server, damage);
+                self.server_context()
+                    .notify_checks_of_damage(server, damage);
                 let mut outcome = self.apply_damage(fault, server, damage);
                 if !outcome.applied.is_empty() {
                     outcome.targets.push(Lane::Server(id));
@@ -115,7 +116,9 @@ impl Simulator {
                 let lasts = self.plan.faults[fault].lasts_us;
                 let restart = self.servers.downtime_us(&self.plan, server, lasts);
                 self.crash_server(server, Unsynced::Lost, Some(restart));
-                self.servers.backend().wipe(self, server);
+                self.servers
+                    .backend()
+                    .wipe(&mut self.server_context(), server);
                 FaultOutcome::applied(format!("wipes the disk of {id}"))
             }
             Damage::Rot => {

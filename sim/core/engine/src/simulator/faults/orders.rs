@@ -82,7 +82,7 @@ impl Simulator {
                         self.servers.adopt_existing_pods(&self.plan);
                     }
                 }
-                Order::FailDeployment(found) => self.report_pod_violation(*found),
+                Order::FailDeployment(found) => self.server_context().report_pod_violation(*found),
                 Order::StartOperator(program) => {
                     let client = self.client_context().new_client();
                     self.faults.add_client();

@@ -3,11 +3,12 @@
 
 use super::{FaultContext, NextStep, Order};
 use crate::faults::View;
+use crate::simulator::Injector;
+use crate::simulator::ServerContext;
 use crate::simulator::faults::Faults;
 use crate::simulator::host_interface::HostSet;
 use crate::simulator::servers::ServerOrder;
 use crate::simulator::servers::Servers;
-use crate::simulator::{Injector, Simulator};
 use crate::spec::{Action, Plan, PodChange, PodSettings, Target};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::run::Topic;
@@ -315,7 +316,7 @@ impl Injector<'_> {
     }
 }
 
-impl Simulator {
+impl ServerContext<'_> {
     /// Fails the run because of the way in which ZooKeeper is deployed.
     pub fn report_pod_violation(&mut self, found: Diagnosis) {
         self.recorder.log_text(
@@ -324,7 +325,7 @@ impl Simulator {
             "",
             found.message.lines().next().unwrap_or_default().to_string(),
         );
-        if let Some(hosts) = &mut self.hosts {
+        if let Some(hosts) = self.hosts {
             hosts.record_violation(self.now, found);
         }
         self.control.halt_at_violation();

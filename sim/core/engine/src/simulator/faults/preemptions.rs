@@ -2,7 +2,8 @@
 //! the servers first, then the programs.
 
 use super::{FaultContext, FaultOutcome};
-use crate::simulator::{Injector, Simulator};
+use crate::simulator::ClientContext;
+use crate::simulator::Injector;
 use crate::spec::Target;
 use crate::spec::limits::PREEMPTION_BUDGET_US_MAX;
 use std::sync::Arc;
@@ -41,7 +42,7 @@ impl Injector<'_> {
     }
 }
 
-impl Simulator {
+impl ClientContext<'_> {
     /// Records that a thread of the host `name` stops.
     pub fn log_preemption(&mut self, name: Arc<str>, preemption: Preemption) {
         // The heal resumes the thread.

@@ -5,7 +5,7 @@ use crate::environment::network::Net;
 use crate::environment::network::{Datagram, Node};
 use crate::record::recording::RecorderLinks;
 use crate::record::trace::{Actor, Entry};
-use crate::simulator::Simulator;
+use crate::simulator::ServerContext;
 use crate::simulator::clients::Clients;
 use crate::simulator::recorder::Recorder;
 use crate::simulator::servers::Servers;
@@ -55,7 +55,7 @@ impl Recorder {
     }
 }
 
-impl Simulator {
+impl ServerContext<'_> {
     /// Records each server's zxids and epochs, and the blocked network paths. Call it after each
     /// event.
     #[inline]
@@ -75,7 +75,7 @@ impl Simulator {
             recorder.state(
                 self.now,
                 server.id,
-                backend.progress(&self.checks, hosts, server),
+                backend.progress(self.checks, hosts, server),
             );
         }
         // Scan the paths only if one has changed. With many clients, the scan would otherwise
@@ -86,7 +86,7 @@ impl Simulator {
         let servers = self.servers.len() as Node;
         let nodes = servers + self.clients.len() as Node;
         let pairs = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to)));
-        let net = &self.net;
+        let net = &*self.net;
         let cut = pairs
             .filter(|&(from, to)| from != to && (from < servers || to < servers))
             .filter(|&(from, to)| net.is_cut(from, to));

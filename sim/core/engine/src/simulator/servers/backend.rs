@@ -5,10 +5,12 @@
 //! runs real processes.
 
 use crate::environment::network::{Arrival, Termination};
+use crate::environment::program::Program;
 use crate::environment::server_process::ServerProcess;
 use crate::simulator::clients::Clients;
 use crate::simulator::host_interface::HostSet;
 use crate::simulator::servers::Servers;
+use crate::simulator::{Inspector, ServerContext};
 use crate::simulator::{Simulator, StepChecks};
 use crate::spec::{Action, Plan, Unsynced};
 use zabsim_types::recording::ServerState;
@@ -23,8 +25,8 @@ pub struct Crash {
     pub termination: Termination,
 }
 
-/// An implementation of the servers. A backend keeps its state in the simulator, because any call
-/// can trigger a fault that calls the backend again. `server` is a zero-based index.
+/// An implementation of the servers. A backend keeps its state in the simulator, because a call
+/// that steps a server can trigger a fault that calls the backend again. `server` is a zero-based index.
 pub trait ServerBackend: Sync {
     // Life cycle.
 
@@ -32,17 +34,24 @@ pub trait ServerBackend: Sync {
     fn boot(&self, simulator: &mut Simulator, server: usize);
 
     /// Stops the process of a server that the simulator has just marked as down.
-    fn crash(&self, simulator: &mut Simulator, server: usize, unsynced: Unsynced) -> Crash;
+    fn crash(&self, context: &mut ServerContext<'_>, server: usize, unsynced: Unsynced) -> Crash;
 
     /// Crashes the machine of a server that was already down.
-    fn power_off(&self, simulator: &mut Simulator, server: usize, unsynced: Unsynced);
+    fn power_off(&self, context: &mut ServerContext<'_>, server: usize, unsynced: Unsynced);
 
-    /// Stops a running server as an operator would, and starts it again `downtime_us` after it has
-    /// stopped.
-    fn restart(&self, simulator: &mut Simulator, server: usize, downtime_us: u64);
+    /// Asks a running server to stop as an operator would, so that it starts again `downtime_us`
+    /// after it has stopped. Returns `false` if the server has no shutdown procedure.
+    fn begin_shutdown(
+        &self,
+        _context: &mut ServerContext<'_>,
+        _server: usize,
+        _downtime_us: u64,
+    ) -> bool {
+        false
+    }
 
     /// Repairs a server that is still down when all faults end, so that it can start.
-    fn repair(&self, simulator: &mut Simulator, server: usize);
+    fn repair(&self, context: &mut ServerContext<'_>, server: usize);
 
     // Clients.
 
@@ -84,12 +93,12 @@ pub trait ServerBackend: Sync {
     }
 
     /// Erases the data of a server that is down.
-    fn wipe(&self, simulator: &mut Simulator, server: usize);
+    fn wipe(&self, context: &mut ServerContext<'_>, server: usize);
 
     // Observation.
 
     /// Whether there is a leader and every running server serves clients.
-    fn all_serve(&self, simulator: &Simulator) -> bool;
+    fn all_serve(&self, run: &Inspector<'_>) -> bool;
 
     /// Returns a server's zxids and epochs, for the diagram.
     fn progress(
@@ -102,18 +111,18 @@ pub trait ServerBackend: Sync {
     /// Describes a running server, to explain why a run is stuck.
     fn describe(&self, server: &ServerProcess) -> String;
 
-    /// Starts the clients that read the servers' final state. Returns whether any are needed.
-    fn start_final_reads(&self, _simulator: &mut Simulator) -> bool {
-        false
+    /// Returns a program that reads a server's whole tree, if only clients can see the final state.
+    fn final_reads(&self) -> Option<fn() -> Program> {
+        None
     }
 
     /// Checks the invariants on the servers' final state.
-    fn check_final_state(&self, _simulator: &mut Simulator) {}
+    fn check_final_state(&self, _context: &mut ServerContext<'_>) {}
 
     /// Adds the backend's own checks to `checks`, and returns their first violation.
     fn report_checks(
         &self,
-        _simulator: &Simulator,
+        _run: &Inspector<'_>,
         _checks: &mut Vec<CheckReport>,
     ) -> Option<Finding> {
         None

@@ -1,11 +1,11 @@
 //! The backend for zabsim's built-in servers. These are state machines with simulated disks, so the
 //! simulator can inspect their state directly.
 
-use crate::environment::host_event::NetworkOrder;
 use crate::environment::network::{Arrival, Item, LinkKind, Termination};
 use crate::environment::server_process::ServerProcess;
 use crate::simulator::host_interface::HostSet;
 use crate::simulator::servers::backend::{Crash, ServerBackend};
+use crate::simulator::{Inspector, ServerContext};
 use crate::simulator::{Simulator, StepChecks};
 use crate::spec::Unsynced;
 use zab::PeerId;
@@ -17,16 +17,14 @@ pub(super) struct BuiltInBackend;
 
 impl ServerBackend for BuiltInBackend {
     fn boot(&self, simulator: &mut Simulator, server: usize) {
-        simulator.inject(|injector| injector.order_network(NetworkOrder::Power(server, true)));
+        simulator.server_context().set_power(server, true);
         simulator.server_input(server, Input::Zab(zab::Input::Boot));
     }
 
-    fn crash(&self, simulator: &mut Simulator, server: usize, unsynced: Unsynced) -> Crash {
-        simulator.inject(|injector| {
-            injector.order_network(NetworkOrder::Power(server, unsynced == Unsynced::Kept))
-        });
+    fn crash(&self, context: &mut ServerContext<'_>, server: usize, unsynced: Unsynced) -> Crash {
+        context.set_power(server, unsynced == Unsynced::Kept);
         Crash {
-            disk: simulator.servers.processes[server]
+            disk: context.servers.processes[server]
                 .disk
                 .crash(unsynced)
                 .to_string(),
@@ -39,17 +37,12 @@ impl ServerBackend for BuiltInBackend {
 
     /// Leaves the disk alone, because the crash that stopped the server has already resolved its
     /// unsynced writes.
-    fn power_off(&self, simulator: &mut Simulator, server: usize, _: Unsynced) {
-        simulator.inject(|injector| injector.order_network(NetworkOrder::Power(server, false)));
+    fn power_off(&self, context: &mut ServerContext<'_>, server: usize, _: Unsynced) {
+        context.set_power(server, false);
     }
 
-    /// Kills the server, which has no shutdown procedure.
-    fn restart(&self, simulator: &mut Simulator, server: usize, downtime_us: u64) {
-        simulator.crash_server(server, Unsynced::Kept, Some(downtime_us));
-    }
-
-    fn repair(&self, simulator: &mut Simulator, server: usize) {
-        simulator.replace_bad_disk(server);
+    fn repair(&self, context: &mut ServerContext<'_>, server: usize) {
+        context.replace_bad_disk(server);
     }
 
     fn deliver(&self, simulator: &mut Simulator, arrival: Arrival) {
@@ -97,18 +90,15 @@ impl ServerBackend for BuiltInBackend {
         true
     }
 
-    fn wipe(&self, simulator: &mut Simulator, server: usize) {
-        simulator.servers.processes[server].disk.wipe();
-        simulator.faults.observe_wipe();
-        simulator.checker().check_disk_after_crash(server);
+    fn wipe(&self, context: &mut ServerContext<'_>, server: usize) {
+        context.servers.processes[server].disk.wipe();
+        context.faults.observe_wipe();
+        context.checker().check_disk_after_crash(server);
     }
 
-    fn all_serve(&self, simulator: &Simulator) -> bool {
-        let mut running = simulator
-            .servers
-            .iter()
-            .flat_map(|server| &server.state_machine);
-        simulator.servers.working_leader(&simulator.net).is_some()
+    fn all_serve(&self, run: &Inspector<'_>) -> bool {
+        let mut running = run.servers.iter().flat_map(|server| &server.state_machine);
+        run.servers.working_leader(run.net).is_some()
             && running.all(|machine| {
                 machine
                     .server()
@@ -133,16 +123,16 @@ impl ServerBackend for BuiltInBackend {
         format!("{} waits for {}", server.id, machine.waiting_for())
     }
 
-    fn check_final_state(&self, simulator: &mut Simulator) {
-        let disks = simulator
+    fn check_final_state(&self, context: &mut ServerContext<'_>) {
+        let disks = context
             .servers
             .processes
             .iter_mut()
             .map(|server| (server.id, server.disk.durable()));
-        simulator.checks.check_final_disks(simulator.now, disks);
-        for server in simulator.servers.iter() {
+        context.checks.check_final_disks(context.now, disks);
+        for server in context.servers.iter() {
             if let Some(machine) = &server.state_machine {
-                simulator.checks.check_final_listing(server.id, &**machine);
+                context.checks.check_final_listing(server.id, &**machine);
             }
         }
     }

@@ -8,6 +8,7 @@ use crate::environment::event_queue::Queue;
 use crate::environment::host_event::HostOrder;
 use crate::environment::server_process::PendingCrash;
 use crate::faults::damage_budget::Damage;
+use crate::simulator::ServerContext;
 use crate::simulator::Simulator;
 use crate::simulator::checks::StepChecks;
 use crate::spec::{Plan, Unsynced};
@@ -139,9 +140,13 @@ impl Simulator {
             }
             ServerOrder::Restart { downtime_us } => {
                 let downtime_us = self.servers.downtime_us(&self.plan, server, downtime_us);
-                backend.restart(self, server, downtime_us);
+                if !backend.begin_shutdown(&mut self.server_context(), server, downtime_us) {
+                    self.crash_server(server, Unsynced::Kept, Some(downtime_us));
+                }
             }
-            ServerOrder::PowerOff(unsynced) => backend.power_off(self, server, unsynced),
+            ServerOrder::PowerOff(unsynced) => {
+                backend.power_off(&mut self.server_context(), server, unsynced)
+            }
             ServerOrder::Pause => self.pause_server(server),
             ServerOrder::Resume => self.resume_server(server),
             ServerOrder::SlowDisk {
@@ -149,7 +154,7 @@ impl Simulator {
                 extra_us,
             } => {
                 process.disk.slow(injection, extra_us);
-                self.order_host(
+                self.server_context().order_host(
                     server,
                     HostOrder::SlowDisk {
                         injection,
@@ -159,19 +164,23 @@ impl Simulator {
             }
             ServerOrder::RestoreDiskSpeed(injection) => {
                 process.disk.clear_slowdown(injection);
-                self.order_host(server, HostOrder::Restore { injection });
+                self.server_context()
+                    .order_host(server, HostOrder::Restore { injection });
             }
             ServerOrder::FillDisk(injection) => {
                 process.disk.fill(injection);
-                self.order_host(server, HostOrder::FillDisk { injection });
+                self.server_context()
+                    .order_host(server, HostOrder::FillDisk { injection });
             }
             ServerOrder::RestoreDiskSpace(injection) => {
                 process.disk.clear_full(injection);
-                self.order_host(server, HostOrder::Restore { injection });
+                self.server_context()
+                    .order_host(server, HostOrder::Restore { injection });
             }
             ServerOrder::FailSync(fault) => {
                 process.disk.fail_next_sync(fault);
-                self.order_host(server, HostOrder::FailNextSync);
+                self.server_context()
+                    .order_host(server, HostOrder::FailNextSync);
             }
             ServerOrder::JumpClock { by_us } => {
                 process.clock.jump(self.now, by_us);
@@ -180,7 +189,8 @@ impl Simulator {
             }
             ServerOrder::Drift { injection, ppm } => {
                 process.clock.drift(self.now, injection, ppm);
-                self.order_host(server, HostOrder::Drift { injection, ppm });
+                self.server_context()
+                    .order_host(server, HostOrder::Drift { injection, ppm });
                 self.servers
                     .adjust_timers(self.now, &mut self.queue, &mut self.checks, server);
             }
@@ -188,7 +198,8 @@ impl Simulator {
                 process.clock.clear_drift(self.now, injection);
                 self.servers
                     .adjust_timers(self.now, &mut self.queue, &mut self.checks, server);
-                self.order_host(server, HostOrder::Restore { injection });
+                self.server_context()
+                    .order_host(server, HostOrder::Restore { injection });
             }
             ServerOrder::DelayStage {
                 slot,
@@ -203,7 +214,8 @@ impl Simulator {
                 }
             }
             ServerOrder::SelectVersion { is_upgraded } => {
-                self.order_host(server, HostOrder::SelectVersion { is_upgraded });
+                self.server_context()
+                    .order_host(server, HostOrder::SelectVersion { is_upgraded });
             }
             ServerOrder::AddPod => {
                 self.servers.add_pod(server, &self.plan);
@@ -221,7 +233,9 @@ impl Simulator {
             }
         }
     }
+}
 
+impl ServerContext<'_> {
     /// Reports that a server's durable data is about to be destroyed.
     pub(in crate::simulator) fn notify_checks_of_damage(&mut self, server: usize, damage: Damage) {
         self.servers.processes[server].damaged = true;

@@ -2,6 +2,7 @@
 //! reports an event inside a server. `server` is a zero-based index.
 
 use crate::faults::sync_marks;
+use crate::simulator::ServerContext;
 use crate::simulator::Simulator;
 use crate::simulator::checks::StepChecks;
 use crate::simulator::recorder::Recorder;
@@ -79,12 +80,42 @@ impl Servers {
 }
 
 impl Simulator {
+    /// Updates the applied zxid, coverage and timeline from a note of the service layer.
+    pub(super) fn handle_service_note(&mut self, server: usize, note: &zabsim_server::Note) {
+        let id = self.servers[server].id;
+        match note {
+            zabsim_server::Note::Applied { zxid, .. } | zabsim_server::Note::Restored { zxid } => {
+                self.servers.set_applied(server, *zxid);
+            }
+            zabsim_server::Note::SessionExpiring { session } => {
+                self.recorder.count_mark("session-expired");
+                if self.hosts.is_some() {
+                    self.clients.observe_expiry(*session);
+                }
+                let event = TimelineEvent::LeaderExpiredSession {
+                    session: *session,
+                    owner: None,
+                    superseded: false,
+                };
+                self.recorder
+                    .log_event(self.now, Topic::Session, id, &event);
+            }
+            zabsim_server::Note::RefusedFromFuture { .. } => {
+                self.recorder.count_mark("refused-from-future")
+            }
+            zabsim_server::Note::SessionMoved { .. } => self.recorder.count_mark("session-moved"),
+            zabsim_server::Note::Mark(name) => self.recorder.count_mark(name),
+        }
+    }
+}
+
+impl ServerContext<'_> {
     /// Updates the damage budget, membership, committed log, coverage and timeline from a ZAB note.
     pub(super) fn handle_zab_note(&mut self, server: usize, note: &Note) {
         let id = self.servers[server].id;
         self.faults.observe_note(id, note);
         self.servers
-            .update_membership(self.now, &mut self.checks, &mut self.recorder, id, note);
+            .update_membership(self.now, self.checks, self.recorder, id, note);
         if self.servers[server].role.state == zab::PeerState::Leading {
             // The invariant checks have already seen this note, so reuse the transactions that they
             // decoded.
@@ -169,34 +200,6 @@ impl Simulator {
             }
             Note::Mark(name) => self.recorder.count_mark(name),
             _ => {}
-        }
-    }
-
-    /// Updates the applied zxid, coverage and timeline from a note of the service layer.
-    pub(super) fn handle_service_note(&mut self, server: usize, note: &zabsim_server::Note) {
-        let id = self.servers[server].id;
-        match note {
-            zabsim_server::Note::Applied { zxid, .. } | zabsim_server::Note::Restored { zxid } => {
-                self.servers.set_applied(server, *zxid);
-            }
-            zabsim_server::Note::SessionExpiring { session } => {
-                self.recorder.count_mark("session-expired");
-                if self.hosts.is_some() {
-                    self.clients.observe_expiry(*session);
-                }
-                let event = TimelineEvent::LeaderExpiredSession {
-                    session: *session,
-                    owner: None,
-                    superseded: false,
-                };
-                self.recorder
-                    .log_event(self.now, Topic::Session, id, &event);
-            }
-            zabsim_server::Note::RefusedFromFuture { .. } => {
-                self.recorder.count_mark("refused-from-future")
-            }
-            zabsim_server::Note::SessionMoved { .. } => self.recorder.count_mark("session-moved"),
-            zabsim_server::Note::Mark(name) => self.recorder.count_mark(name),
         }
     }
 }

@@ -368,7 +368,7 @@ impl Simulator {
                 role,
             ),
             zab::Effect::Fatal { reason } => self.server_stopped(server, &reason.to_string()),
-            zab::Effect::Note(note) => self.handle_zab_note(server, &note),
+            zab::Effect::Note(note) => self.server_context().handle_zab_note(server, &note),
             zab::Effect::SetTimer { .. }
             | zab::Effect::Deliver { .. }
             | zab::Effect::SyncDone { .. }
@@ -398,7 +398,7 @@ impl Simulator {
         self.servers.processes[server].fatal = Some(reason.to_string());
         self.crash_server(server, Unsynced::Kept, Some(wait));
         if self.faults.are_healed() {
-            self.replace_bad_disk(server);
+            self.server_context().replace_bad_disk(server);
         }
     }
 
@@ -430,7 +430,10 @@ impl Simulator {
                 .replace_pod(&self.plan, &self.servers, &self.clients, server);
         }
         self.checks.record_disturbance(self.now);
-        let Crash { disk, termination } = self.servers.backend.crash(self, server, unsynced);
+        let Crash { disk, termination } =
+            self.servers
+                .backend()
+                .crash(&mut self.server_context(), server, unsynced);
         self.net
             .terminate(&mut self.queue, self.now, server as u32, termination);
         self.observer()
@@ -452,7 +455,7 @@ impl Simulator {
     /// Pauses a server. It stays paused until every call has been matched by `resume_server`.
     pub(crate) fn pause_server(&mut self, server: usize) {
         self.servers.processes[server].pause_count += 1;
-        self.order_host(server, HostOrder::Pause);
+        self.server_context().order_host(server, HostOrder::Pause);
         let id = self.servers[server].id;
         self.observer()
             .record(Actor::Server(id.0), &Entry::Process(ProcessEvent::Pauses));
@@ -484,7 +487,7 @@ impl Simulator {
         let stepping_server = self.servers.replace_stepping(Some(server));
         self.perform_effects(server, remaining_effects.into_iter());
         self.servers.replace_stepping(stepping_server);
-        self.order_host(server, HostOrder::Resume);
+        self.server_context().order_host(server, HostOrder::Resume);
         while self.servers[server].pause_count == 0 {
             match self.servers.processes[server].inbox.pop_front() {
                 Some(DeferredEvent::Input(input)) => self.server_input(server, input),

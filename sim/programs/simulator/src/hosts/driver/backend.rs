@@ -1,25 +1,29 @@
 //! The server backend for real servers. They run as processes on simulated machines, and the
 //! simulator sees only their traffic and files.
 
+use super::disk_limitation;
 use super::{Driver, present};
 use crate::hosts::Hosts;
 use crate::hosts::zookeeper::{Shutdown, final_reads, wipe_data};
+use std::io;
 use zab::PeerState;
 use zabsim_engine::environment::host_event::HostEvent;
 use zabsim_engine::environment::network::{Arrival, LinkKind, Node, Termination};
+use zabsim_engine::environment::program::Program;
 use zabsim_engine::environment::server_process::ServerProcess;
 use zabsim_engine::record::trace::describe_program_event;
 use zabsim_engine::simulator::clients::{Clients, put_in_order};
 use zabsim_engine::simulator::host_interface::HostSet;
 use zabsim_engine::simulator::servers::Servers;
 use zabsim_engine::simulator::servers::backend::{Crash, ServerBackend};
+use zabsim_engine::simulator::{Inspector, ServerContext};
 use zabsim_engine::simulator::{Simulator, StepChecks};
 use zabsim_engine::spec::{Action, FIRST_REAL_VERSION, Plan, STOP_TIMEOUT_US, Target, Unsynced};
 use zabsim_machine::Loss;
 use zabsim_types::recording::ServerState;
 use zabsim_types::run::{CheckReport, Class, Finding, Topic};
-use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{Op, OpResult, ServerId, SessionId, SyncMode};
+use zabsim_types::{cause::Diagnosis, diagnosis};
 
 /// The name of the check of the servers' pods.
 const PODS_CHECK: &str = "pods";
@@ -31,9 +35,9 @@ impl ServerBackend for HostBackend {
         Driver::new(simulator).start_real_server(server);
     }
 
-    fn crash(&self, simulator: &mut Simulator, server: usize, unsynced: Unsynced) -> Crash {
-        let loss = Driver::new(simulator).stop_host(server, unsynced);
-        let observed = present(&mut simulator.hosts).observed(server);
+    fn crash(&self, context: &mut ServerContext<'_>, server: usize, unsynced: Unsynced) -> Crash {
+        let loss = stop_server(context, server, unsynced);
+        let observed = present(context.hosts).observed(server);
         observed.clients.clear();
         observed.by_link.clear();
         observed.quorum_streams.clear();
@@ -47,30 +51,36 @@ impl ServerBackend for HostBackend {
         }
     }
 
-    fn power_off(&self, simulator: &mut Simulator, server: usize, unsynced: Unsynced) {
-        if let Some(loss) = Driver::new(simulator).stop_host(server, unsynced)
+    fn power_off(&self, context: &mut ServerContext<'_>, server: usize, unsynced: Unsynced) {
+        if let Some(loss) = stop_server(context, server, unsynced)
             && loss != Loss::default()
         {
-            log_host_event(simulator, server, HostEvent::PowerLost(loss.to_string()));
+            log_host_event(context, server, HostEvent::PowerLost(loss.to_string()));
         }
     }
 
-    fn restart(&self, simulator: &mut Simulator, server: usize, downtime_us: u64) {
-        let (now, pod) = (simulator.now, present(&mut simulator.hosts).pod(server));
+    fn begin_shutdown(
+        &self,
+        context: &mut ServerContext<'_>,
+        server: usize,
+        downtime_us: u64,
+    ) -> bool {
+        let (now, pod) = (context.now, present(context.hosts).pod(server));
         let kill_at = now.plus(pod.map_or(STOP_TIMEOUT_US, |it| it.settings.grace_us));
-        let shutdown = &mut present(&mut simulator.hosts).observed(server).shutdown;
+        let shutdown = &mut present(context.hosts).observed(server).shutdown;
         shutdown.get_or_insert(Shutdown {
             kill_at,
             downtime_us,
         });
-        let event = present(&mut simulator.hosts).terminate(now, server);
-        log_host_event(simulator, server, event);
-        Driver::new(simulator).schedule_host(server);
+        let event = present(context.hosts).terminate(now, server);
+        log_host_event(context, server, event);
+        present(context.hosts).schedule(context.queue, now, server);
+        true
     }
 
     /// Resets the server's restart backoff.
-    fn repair(&self, simulator: &mut Simulator, server: usize) {
-        simulator.servers.reset_backoff(server);
+    fn repair(&self, context: &mut ServerContext<'_>, server: usize) {
+        context.servers.reset_backoff(server);
     }
 
     fn deliver(&self, simulator: &mut Simulator, arrival: Arrival) {
@@ -142,17 +152,16 @@ impl ServerBackend for HostBackend {
         )
     }
 
-    fn wipe(&self, simulator: &mut Simulator, server: usize) {
-        let machine = present(&mut simulator.hosts).machine(server);
+    fn wipe(&self, context: &mut ServerContext<'_>, server: usize) {
+        let machine = present(context.hosts).machine(server);
         machine.flush_disk("wipe");
         let wiped = wipe_data(&machine.launch.folder);
-        Driver::new(simulator).check_disk_io(server, wiped);
+        check_disk_io(context, server, wiped);
     }
 
-    fn all_serve(&self, simulator: &Simulator) -> bool {
-        let mut running = simulator.servers.iter().filter(|server| server.is_up());
-        simulator.servers.has_leader_if_observable(&simulator.plan)
-            && running.all(ServerProcess::serves)
+    fn all_serve(&self, run: &Inspector<'_>) -> bool {
+        let mut running = run.servers.iter().filter(|server| server.is_up());
+        run.servers.has_leader_if_observable(run.plan) && running.all(ServerProcess::serves)
     }
 
     fn progress(
@@ -184,40 +193,21 @@ impl ServerBackend for HostBackend {
         }
     }
 
-    /// Starts one client for each available server. Each client reads its server's whole tree.
-    fn start_final_reads(&self, simulator: &mut Simulator) -> bool {
-        let serving = simulator
-            .servers
-            .iter()
-            .filter(|server| !server.stays_broken);
-        for id in serving.map(|server| server.id).collect::<Vec<_>>() {
-            let client = simulator.client_context().new_client_of(vec![id]);
-            let event = TimelineEvent::FinalReads {
-                client: simulator.clients[client].name(),
-            };
-            simulator
-                .recorder
-                .log_event(simulator.now, Topic::Phase, id, &event);
-            simulator.start_program(client, final_reads());
-        }
-        true
+    fn final_reads(&self) -> Option<fn() -> Program> {
+        Some(final_reads)
     }
 
-    fn check_final_state(&self, simulator: &mut Simulator) {
-        if let Some(found) = Driver::new(simulator).unready_server_pod() {
-            let found = (simulator.now, found);
-            (present(&mut simulator.hosts).ensemble.pod_violation).get_or_insert(found);
+    fn check_final_state(&self, context: &mut ServerContext<'_>) {
+        if let Some(found) = unready_server_pod(context) {
+            let found = (context.now, found);
+            (present(context.hosts).ensemble.pod_violation).get_or_insert(found);
         }
     }
 
-    fn report_checks(
-        &self,
-        simulator: &Simulator,
-        checks: &mut Vec<CheckReport>,
-    ) -> Option<Finding> {
+    fn report_checks(&self, run: &Inspector<'_>, checks: &mut Vec<CheckReport>) -> Option<Finding> {
         let (hosts, elections) = (
-            Hosts::of(simulator.hosts.as_deref())?,
-            simulator.recorder.records().elections,
+            Hosts::of(run.hosts.as_deref())?,
+            run.recorder.records().elections,
         );
         let (report, lost) = hosts.ensemble.durability(elections.into());
         checks.retain(|check| check.examined > 0);
@@ -225,7 +215,7 @@ impl ServerBackend for HostBackend {
         let in_pods = hosts.ensemble.pod_violation.clone();
         let in_pods = in_pods.map(|(at, found)| Finding::new(PODS_CHECK, Class::Safety, at, found));
         if hosts.pod(0).is_some() {
-            let starts = (simulator.servers.iter()).map(|server| u64::from(server.incarnation) + 1);
+            let starts = (run.servers.iter()).map(|server| u64::from(server.incarnation) + 1);
             let (starts, items) = (starts.sum(), "starts of servers' pods");
             checks.push(CheckReport::of(PODS_CHECK, starts, items, in_pods.as_ref()));
         }
@@ -234,12 +224,49 @@ impl ServerBackend for HostBackend {
 }
 
 /// Adds a timeline entry for an event of a server's host.
-pub(super) fn log_host_event(simulator: &mut Simulator, server: usize, event: HostEvent) {
+pub(super) fn log_host_event(context: &mut ServerContext<'_>, server: usize, event: HostEvent) {
     let text = describe_program_event(&event.into());
-    simulator.recorder.log_text(
-        simulator.now,
+    context.recorder.log_text(
+        context.now,
         Topic::Process,
-        simulator.servers[server].id,
+        context.servers[server].id,
         text,
     );
+}
+
+/// Ends a server's processes. Returns the data that was lost, or `None` after an I/O error.
+fn stop_server(context: &mut ServerContext<'_>, server: usize, unsynced: Unsynced) -> Option<Loss> {
+    let loss = present(context.hosts).stop(context.net, context.now, server, unsynced);
+    check_disk_io(context, server, loss)
+}
+
+/// Halts the run if an operation on a server's real files failed.
+fn check_disk_io<T>(
+    context: &mut ServerContext<'_>,
+    server: usize,
+    result: io::Result<T>,
+) -> Option<T> {
+    let name = &present(context.hosts).names[server];
+    (result.inspect_err(|error| {
+        context
+            .control
+            .halt_at_limitation(name, &disk_limitation(error))
+    }))
+    .ok()
+}
+
+/// Returns the problem if a server's pod is not ready long after the faults.
+fn unready_server_pod(context: &ServerContext<'_>) -> Option<Diagnosis> {
+    let (servers, hosts) = (&*context.servers, context.hosts.as_deref());
+    let has_had_time = context.faults.are_healed()
+        && context.now.since(context.faults.healed_at()) >= servers.pod_recovery_us(hosts);
+    let server = servers
+        .first_unready_server(hosts)
+        .filter(|_| has_had_time)?;
+    let reason = Hosts::of(hosts)?.describe_unready_pod(server)?;
+    let pod = servers.pod_name(hosts, server);
+    Some(diagnosis!(
+        PodNotReady,
+        "{pod} does not become ready: {reason}"
+    ))
 }

@@ -1,9 +1,8 @@
 //! Acts on the results of pods' probes, and takes a pod through its init containers. It also checks
 //! the settings of ZooKeeper's pods that only a run can reveal.
 
-use super::backend::log_host_event;
+use super::backend::{HostBackend, log_host_event};
 use super::{Driver, present};
-use crate::hosts::Hosts;
 use crate::hosts::launch::image::{layer_directories, pod_volumes};
 use crate::hosts::programs::Report;
 use crate::spec::Readiness;
@@ -12,11 +11,11 @@ use std::path::Path;
 use zabsim_engine::environment::external::ProgramEnd;
 use zabsim_engine::environment::host_event::{HostEvent, READINESS_PROBE};
 use zabsim_engine::environment::server_process::NO_ROLE;
+use zabsim_engine::simulator::servers::backend::ServerBackend;
 use zabsim_engine::spec::Unsynced;
 use zabsim_machine::HostId;
 use zabsim_machine::supervisor::Input;
 use zabsim_programs::{LIVENESS, READINESS, STARTUP};
-use zabsim_types::cause::Diagnosis;
 use zabsim_types::diagnosis;
 use zabsim_types::text::{quoted, short};
 
@@ -57,7 +56,9 @@ impl Driver<'_> {
         let Some(output) = failure else {
             match follows_pod {
                 Some(copy) => self.supervise(Input::Ready(copy)),
-                None if is_server => log_host_event(self.simulator, host, HostEvent::Ready),
+                None if is_server => {
+                    log_host_event(&mut self.simulator.server_context(), host, HostEvent::Ready)
+                }
                 None => {}
             }
             return self.start_pending_containers(host);
@@ -76,7 +77,7 @@ impl Driver<'_> {
             output: output.clone(),
         };
         match copy {
-            None => log_host_event(self.simulator, host, event),
+            None => log_host_event(&mut self.simulator.server_context(), host, event),
             Some(_) => self.report(host, event),
         }
         match (probe, copy) {
@@ -154,6 +155,7 @@ impl Driver<'_> {
         };
         if let Some(found) = found {
             self.simulator
+                .server_context()
                 .report_pod_violation(found.with("probe", probe));
         }
         let delay_us = self.simulator.servers.advance_backoff(
@@ -161,10 +163,7 @@ impl Driver<'_> {
             self.simulator.hosts.as_deref(),
             server,
         );
-        self.simulator
-            .servers
-            .backend()
-            .restart(self.simulator, server, delay_us);
+        HostBackend.begin_shutdown(&mut self.simulator.server_context(), server, delay_us);
     }
 
     /// Fails the run if the pod of `server` has opened a session although no server has a role.
@@ -184,7 +183,7 @@ impl Driver<'_> {
                     .pod_name(self.simulator.hosts.as_deref(), other)
             });
             let names = Vec::from_iter(names).join(", ");
-            self.simulator.report_pod_violation(diagnosis!(
+            self.simulator.server_context().report_pod_violation(diagnosis!(
                 StandaloneReplicas,
                 "the replicas {names} are standalone servers without a member list, so each has its \
                  own data\nhint: give them `server.N` lines, or run one replica"
@@ -210,12 +209,14 @@ impl Driver<'_> {
                     .servers
                     .pod_name(self.simulator.hosts.as_deref(), server),
             );
-            self.simulator.report_pod_violation(diagnosis!(
-                SplitBrain,
-                "{first} and {second} both lead epoch {}\nhint: two lists of members can have \
+            self.simulator
+                .server_context()
+                .report_pod_violation(diagnosis!(
+                    SplitBrain,
+                    "{first} and {second} both lead epoch {}\nhint: two lists of members can have \
                  disjoint quorums; change the members with `reconfig`",
-                epoch.0
-            ));
+                    epoch.0
+                ));
         }
     }
 
@@ -266,34 +267,9 @@ impl Driver<'_> {
                  hint: mount a claim from `volumeClaimTemplates` at dataDir and dataLogDir"
             );
             self.simulator
+                .server_context()
                 .report_pod_violation(found.with("volume", place));
         }
-    }
-
-    /// Returns the problem if a server's pod is not ready long after the faults.
-    pub(super) fn unready_server_pod(&self) -> Option<Diagnosis> {
-        let has_had_time = self.simulator.faults.are_healed()
-            && self.simulator.now.since(self.simulator.faults.healed_at())
-                >= self
-                    .simulator
-                    .servers
-                    .pod_recovery_us(self.simulator.hosts.as_deref());
-        let server = self
-            .simulator
-            .servers
-            .first_unready_server(self.simulator.hosts.as_deref())
-            .filter(|_| has_had_time)?;
-        let hosts = Hosts::of(self.simulator.hosts.as_deref())?;
-        let (pod, reason) = (
-            self.simulator
-                .servers
-                .pod_name(self.simulator.hosts.as_deref(), server),
-            hosts.describe_unready_pod(server)?,
-        );
-        Some(diagnosis!(
-            PodNotReady,
-            "{pod} does not become ready: {reason}"
-        ))
     }
 }
 

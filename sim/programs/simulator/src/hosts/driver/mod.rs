@@ -47,6 +47,12 @@ fn present(hosts: &mut Option<Box<dyn HostSet>>) -> &mut Hosts {
     Hosts::downcast(hosts.as_deref_mut().expect("the run has hosts"))
 }
 
+/// Describes an error of a host's real files, and reports it if the real machine is at fault.
+fn disk_limitation(error: &io::Error) -> String {
+    machine_problem::check_error(error);
+    format!("its disk cannot be updated: {error}")
+}
+
 /// Access to the hosts of a run, together with the simulator that owns them.
 pub(crate) struct Driver<'a> {
     simulator: &'a mut Simulator,
@@ -105,7 +111,7 @@ impl Driver<'_> {
             }
             self.hosts().scheduled[host] = None;
             self.schedule_host(host);
-            self.simulator.schedule_hosts();
+            self.simulator.server_context().schedule_hosts();
             if !self.hosts().is_server(host) {
                 self.record_peer_connections();
                 self.record_resources(host);
@@ -256,8 +262,7 @@ impl Driver<'_> {
     /// Halts the run if an operation on the host's real files failed.
     fn check_disk_io<T>(&mut self, host: HostId, result: io::Result<T>) -> Option<T> {
         if let Err(error) = &result {
-            machine_problem::check_error(error);
-            self.report_limitation(host, format!("its disk cannot be updated: {error}"));
+            self.report_limitation(host, disk_limitation(error));
         }
         result.ok()
     }

@@ -154,7 +154,7 @@ impl Driver<'_> {
     /// Handles `Event::DeliverToPrograms`.
     pub(super) fn program_delivery_due(&mut self) {
         self.deliver_to_programs();
-        self.simulator.schedule_hosts();
+        self.simulator.server_context().schedule_hosts();
         self.hosts().programs.is_delivery_scheduled = false;
     }
 

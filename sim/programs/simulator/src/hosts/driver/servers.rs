@@ -106,7 +106,11 @@ impl Driver<'_> {
             .inspect_err(|it| _ = machine_problem::check_error(it))
             .map_err(|error| error.to_string());
         if machine.is_upgraded != was_upgraded {
-            log_host_event(self.simulator, server, HostEvent::Upgraded(!was_upgraded));
+            log_host_event(
+                &mut self.simulator.server_context(),
+                server,
+                HostEvent::Upgraded(!was_upgraded),
+            );
         }
         let started = prepared.and_then(|()| {
             self.start_host(server, 0)

@@ -180,10 +180,10 @@ impl Driver<'_> {
             HostOrder::MoveClock(_) | HostOrder::Drift { .. }
                 if instance.options.history.is_some() =>
             {
-                self.simulator.order_host(host, order);
+                self.simulator.server_context().order_host(host, order);
                 self.report(host, HostEvent::ClockFault);
             }
-            order => self.simulator.order_host(host, order),
+            order => self.simulator.server_context().order_host(host, order),
         }
         self.supervise(Input::ContinueRestarts);
     }

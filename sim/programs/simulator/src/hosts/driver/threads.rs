@@ -50,10 +50,12 @@ impl Driver<'_> {
                 let origin = self.simulator.faults.origin().unwrap_or_default();
                 let preemption = self.host(host).complete_preemption(now, origin, preemption);
                 match is_server {
-                    true => self.simulator.log_preemption(
-                        self.simulator.servers[host].id.to_string().into(),
-                        preemption,
-                    ),
+                    true => {
+                        let name = self.simulator.servers[host].id.to_string().into();
+                        self.simulator
+                            .client_context()
+                            .log_preemption(name, preemption);
+                    }
                     false => self.report(host, HostEvent::Preempted(preemption)),
                 }
             }

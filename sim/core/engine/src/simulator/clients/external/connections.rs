@@ -627,7 +627,8 @@ impl Simulator {
             panic!("a server replied to unknown request {}", xid.0);
         };
         if let Some(call) = call {
-            self.add_to_record(record_size::of_result(&result));
+            self.client_context()
+                .add_to_record(record_size::of_result(&result));
             let mut normalized = match is_sasl {
                 true => self.clients.external_mut().sasl.login_result(&result),
                 false => result.clone(),
