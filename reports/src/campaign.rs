@@ -18,13 +18,14 @@ mod properties;
 
 pub use junit::junit;
 pub use page::{CampaignPage, campaign_page, campaign_page_with};
+use zabsim_types::run::Verdict;
 
 use crate::reproduce::seed;
 use crate::text::wrapped_list;
 use std::fmt::Write;
-use zabsim_types::campaign::Summary;
 use zabsim_types::insights::Insights;
 use zabsim_types::seed_cycles::SEEDS_PER_FAULT_CYCLE;
+use zabsim_types::summary::Summary;
 use zabsim_types::visible::shown;
 use zabsim_types::{counted, grouped};
 
@@ -82,6 +83,8 @@ fn result(summary: &Summary, insights: &Insights) -> String {
         1 => counted(1, "failure"),
         count => counted(count, "distinct failure"),
     };
+    let is_undecided =
+        (summary.failures.iter()).all(|failure| failure.verdict == Verdict::Undecided.word());
     let is_short = insights.coverage.has_programs()
         && summary
             .scenarios
@@ -91,12 +94,15 @@ fn result(summary: &Summary, insights: &Insights) -> String {
         summary.failures.len(),
         summary.new_failures.as_ref().map(Vec::len),
     ) {
-        (0, _) if summary.cut_short.is_some() => format!("incomplete: no failure in {runs} so far"),
+        (0, _) if summary.cut_short.is_some() => format!("UNDECIDED: no failure in {runs} so far"),
         (0, _) if is_short => format!(
             "pass: no failure in {runs}, but a cycle of fault kinds takes \
              {SEEDS_PER_FAULT_CYCLE} seeds"
         ),
         (0, _) => format!("pass: no failure in {runs}"),
+        (count, None) if is_undecided => {
+            format!("UNDECIDED: {} in {runs}", counted(count as u64, "problem"))
+        }
         (_, None) => format!("FAIL: {failures} in {runs}"),
         (_, Some(0)) => format!("KNOWN: {failures} in {runs}, none new"),
         (_, Some(new)) => format!("FAIL: {failures} in {runs}, {new} new"),

@@ -404,6 +404,9 @@ fn describe_verdict(report: &RunReport) -> String {
         Verdict::Crashed if failed_check_command(report).is_some() => {
             "FAIL: a check command failed"
         }
+        Verdict::Crashed if cause(report).code == Code::FailsWithoutFaults => {
+            "CRASHED: a program fails even without faults"
+        }
         Verdict::Crashed if is_program_failure => "CRASHED: a program failed",
         Verdict::Stuck if is_program_failure => "STUCK: a program stopped making progress",
         Verdict::Stuck if is_vacant => "STUCK: a required claim has no holder",
@@ -422,6 +425,9 @@ fn describe_verdict(report: &RunReport) -> String {
         }
         Verdict::Undecided if report.violates(CheckKind::Limitation) => {
             "undecided: a limitation of zabsim stopped the run"
+        }
+        Verdict::Undecided if cause(report).code == Code::RecoveryUnchecked => {
+            "undecided: the recovery could not be checked"
         }
         Verdict::Undecided => "undecided: a check reached its effort limit",
     };

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
-use zabsim_types::campaign::Summary;
+use zabsim_types::summary::Summary;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_zabsim");
 /// The duration of each campaign, enough for a few hundred runs.

@@ -48,7 +48,7 @@ def test_a_known_failure_that_prevents_testing_still_fails(project, program, cod
 
 def test_a_claim_that_never_matches_is_not_excused(project):
     project.scenario(shell("sleep 999", claims=LEADER))
-    assert "applies only to tests that ran" in nights(project, 1, 1)
+    assert "applies only to tests that ran" in nights(project, 6, 6)
 
 
 def test_healthy_scenarios_and_programs_do_not_excuse_a_broken_one(project):

@@ -186,7 +186,7 @@ print(end='.', file=open('attempts', 'a'))
 assert not ({is_early}), 'too early'
 print('attempt', len(open('attempts').read()), flush=True)
 """
-    write(project, "pass", faults=[], restart="1s", prefix=prefix, duration="30s")
+    write(project, "pass", faults=[], restart="1s", prefix=prefix, duration="30s", strict=False)
     assert re.search(r"attempt 2[01]\b", project.zabsim("run", "app.toml", "-v"))
     assert campaign(project, code=0, seeds="1..3")[1] == {"pass": 3}
 
@@ -208,13 +208,15 @@ def test_a_late_start_blames_no_dependent_program(project):
         waits_for("web", "schema", "sleep 999"),
         servers=0,
         duration="60s",
+        strict=False,
     )
     project.zabsim("run", "app.toml")
 
 
 def test_a_program_may_need_a_file_that_exists_only_for_a_while(project):
     issuer = shell("issuer", "sleep 20; touch data/token; sleep 8; rm data/token; sleep 999")
-    project.scenario(issuer, waits_for("web", "token", "sleep 999"), servers=0, duration="60s")
+    web = waits_for("web", "token", "sleep 999")
+    project.scenario(issuer, web, servers=0, duration="60s", strict=False)
     project.zabsim("run", "app.toml")
 
 

@@ -73,7 +73,7 @@ def test_each_bug_has_an_entry_and_accepting_it_leaves_the_other(project):
     assert text.startswith("Result     FAIL: 2 distinct failures in 24 runs\n")
     assert len({it["saved"] for it in found.values()}) == 2
     failed = sum(it["runs"] for it in summary["failures"])
-    assert re.search(rf"never-prints:app +FAILED +{24 - failed} +{failed} +0 +0 +0 ", text)
+    assert re.search(rf"never-prints:app +FAILED +{24 - failed} +{failed} +0 +0 ", text)
 
     for number, entry in enumerate(printed_entries(text)):
         two_bugs(project, accept=[entry, entry | {"when": "app lost its disk"}])

@@ -144,7 +144,7 @@ def test_a_durable_redis_keeps_every_write(project, redis):
     output = run(project, "campaign", "compose.yaml", "--seeds=1..4", "--jobs=1", "--out=all", "-v")
     assert "added the Redis workload for cache" in output
     [row] = [it.split() for it in output.splitlines() if "items:redis-writer" in it]
-    assert row[row.index("items:redis-writer") + 1 :][:5] == ["held", "4", "0", "0", "0"]
+    assert row[row.index("items:redis-writer") + 1 :][:5] == ["passed", "4", "0", "0", "0"]
 
 
 @pytest.mark.parametrize(

@@ -178,15 +178,16 @@ def test_a_dropped_property_is_not_reported_as_held(project):
     assert holder["examined"] == 0
     assert holder["detail"].startswith("not checked, because it ends within minutes")
     rows = table(project)
-    assert rows["lost-holder:job"].startswith("incomplete 0 0 0 0 2 ")
+    assert rows["lost-holder:job"].startswith("undecided 0 0 0 2 ")
     assert "it ends within minutes" in rows["lost-holder:job"]
-    assert rows["lost-session:app"] == "held 2 0 0 0 0 app reconnects"
+    assert rows["lost-session:app"] == "passed 2 0 0 0 app reconnects"
 
 
 def test_a_property_that_only_warns_is_not_reported_as_held(project):
-    report = run(project, app("run(lambda zk, _: fresh and print('tick'))"), faults=[EXPIRE_ALL])
+    program = app("run(lambda zk, _: fresh and print('tick'))")
+    report = run(project, program, faults=[EXPIRE_ALL], strict=False)
     assert entry(report, "stalled-output:tick")["examined"] == 0
-    assert table(project)["stalled-output:tick"].startswith("warned 0 0 0 2 0 ")
+    assert table(project)["stalled-output:tick"].startswith("undecided 0 0 0 2 ")
 
 
 def threaded(period, reaction):

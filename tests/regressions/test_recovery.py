@@ -78,13 +78,19 @@ def test_a_client_that_never_reconnects_is_one_failure_whatever_it_held(project,
 @pytest.mark.parametrize("signal, text", [
     ("stalled-output", "run(lambda zk, second: fresh and print('tick', second))"),
     ("early-exit", "run(lambda zk, _: fresh or sys.exit())"),
-    ("lost-watch", "run(lambda zk, second: fresh and second == 0 and zk.call(EXISTS, '/', True))"),
 ])
-def test_a_weak_signal_warns_unless_it_is_raised(project, signal, text):
-    [warning] = warnings(run(project, app(text), faults=[EXPIRE_ALL]))
+def test_lost_output_and_an_exit_fail_unless_the_test_is_not_strict(project, signal, text):
+    assert run(project, app(text), faults=[EXPIRE_ALL], code=1)["violation"]["check"] == signal
+    [warning] = warnings(run(project, app(text), faults=[EXPIRE_ALL], strict=False))
     assert signal in warning
-    report = run(project, app(text, hints={signal: "error"}), faults=[EXPIRE_ALL], code=1)
-    assert report["violation"]["check"] == signal
+
+
+def test_a_watch_that_never_fires_warns_unless_it_is_raised(project):
+    text = "run(lambda zk, second: fresh and second == 0 and zk.call(EXISTS, '/', True))"
+    [warning] = warnings(run(project, app(text), faults=[EXPIRE_ALL]))
+    assert "lost-watch" in warning
+    report = run(project, app(text, hints={"lost-watch": "error"}), faults=[EXPIRE_ALL], code=1)
+    assert report["violation"]["check"] == "lost-watch"
 
 
 def test_a_lost_watch_fails_although_it_fires_rarely(project):
@@ -248,10 +254,15 @@ def test_programs_that_exit_immediately_need_no_control_run(project):
     assert not inferred(run(project, program, faults=[fault({"client_move": ["app"]}, at=1)]))
 
 
-def test_nothing_is_inferred_from_a_run_that_fails(project):
-    report = run(project, app("run(lambda zk, second: second < 60 or sys.exit('too old'))"))
+def test_a_control_run_that_fails_is_a_failure(project):
+    program = app("run(lambda zk, second: second < 60 or sys.exit('too old'))")
+    report = run(project, program, code=5)
+    assert report["violation"]["check"] == "control-run"
+    assert "too old" in report["violation"]["message"]
+    assert "same: " in project.zabsim("replay", "saved")
+
+    report = run(project, program, strict=False)
     [warning] = warnings(report)
-    assert "recovery was not checked" in warning
     assert "too old" in warning
     assert not inferred(report)
 

@@ -394,8 +394,10 @@ impl Reader {
             Some(number) => number.as_i64().is_some_and(|number| number < 0),
             None => false,
         };
-        let is_note =
-            is_not_a_client || fields.get("type").and_then(Value::as_str) == Some("nemesis");
+        // Only a client's line has an ID. Its invalid process must be an error.
+        let is_request = fields.get("id").is_some();
+        let is_note = is_not_a_client && !is_request
+            || fields.get("type").and_then(Value::as_str) == Some("nemesis");
         if is_note {
             let index = fields.get("i").and_then(Value::as_u64);
             self.index = self.index.max(index);

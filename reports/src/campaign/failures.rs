@@ -5,9 +5,10 @@ use crate::reproduce::typed;
 use crate::violation::format_message;
 use crate::visible;
 use std::fmt::Write;
-use zabsim_types::campaign::{Failure, Summary};
+use zabsim_types::campaign::Failure;
 use zabsim_types::fingerprint::EnsemblePhase;
 use zabsim_types::insights::{CauseEvidence, FailureCause, Insights};
+use zabsim_types::summary::Summary;
 use zabsim_types::{counted, grouped};
 
 /// The number of triggers that an entry names.

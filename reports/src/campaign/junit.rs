@@ -3,7 +3,8 @@
 use crate::reproduce::typed;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use std::time::Duration;
-use zabsim_types::campaign::{Failure, Summary};
+use zabsim_types::campaign::Failure;
+use zabsim_types::summary::Summary;
 use zabsim_types::visible::shown;
 use zabsim_types::{Error, error};
 

@@ -12,8 +12,9 @@ use crate::violation::format_message;
 use crate::visible;
 use maud::{DOCTYPE, Html, html};
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_types::campaign::{Failure, Spread, Summary};
+use zabsim_types::campaign::{Failure, Spread};
 use zabsim_types::insights::Insights;
+use zabsim_types::summary::Summary;
 
 /// The inputs of a campaign's HTML report.
 #[derive(Clone, Copy, Debug)]

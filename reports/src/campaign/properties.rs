@@ -10,7 +10,7 @@ use zabsim_types::run::{CheckId, CheckKind};
 use zabsim_types::text::short;
 
 /// The headings of the columns that follow the name and the result.
-const COUNTS: [&str; 5] = ["held", "failed", "accepted", "warned", "not exercised"];
+const COUNTS: [&str; 4] = ["passed", "failed", "accepted", "undecided"];
 
 /// The maximum number of rows that the text has for properties that held.
 const HELD_ROWS_MAX: usize = 12;
@@ -27,35 +27,45 @@ const NAME_CHARS_MAX: usize = 44;
 struct Row<'a> {
     name: &'a str,
     status: PropertyStatus,
-    counts: [String; 5],
+    counts: [String; 4],
     /// Why it was not checked, the change since the earlier campaign, or an empty string.
     remark: String,
 }
 
 fn word(status: &PropertyStatus) -> &'static str {
     match status {
-        PropertyStatus::Held => "held",
+        PropertyStatus::Held => "passed",
         PropertyStatus::Failed => "FAILED",
         PropertyStatus::Accepted => "accepted",
-        PropertyStatus::Warned => "warned",
-        PropertyStatus::Unchecked(_) => "incomplete",
-        PropertyStatus::NotExercised => "not exercised",
+        PropertyStatus::Warned | PropertyStatus::Unchecked(_) | PropertyStatus::NotExercised => {
+            "undecided"
+        }
     }
 }
 
 /// Returns the rows, the failed properties first and those that held last.
 fn rows(insights: &Insights) -> Vec<Row<'_>> {
     let earlier = &insights.earlier_properties;
-    let mut rows = Vec::from_iter(insights.properties.iter().map(|(name, it)| Row {
-        name,
-        status: it.status(),
-        counts: it.all().map(grouped),
-        remark: match (it.status(), earlier.get(name)) {
-            (PropertyStatus::Unchecked(reason), _) => visible(&reason),
-            _ if earlier.is_empty() => String::new(),
-            (_, None) => "new".into(),
-            (_, Some(before)) => describe_change(before, it),
-        },
+    let mut rows = Vec::from_iter(insights.properties.iter().map(|(name, it)| {
+        Row {
+            name,
+            status: it.status(),
+            counts: [
+                it.held,
+                it.failed,
+                it.accepted,
+                it.warned + it.not_exercised,
+            ]
+            .map(grouped),
+            remark: match (it.status(), earlier.get(name)) {
+                (PropertyStatus::Unchecked(reason), _) => visible(&reason),
+                (PropertyStatus::Warned, _) => "see the warning".into(),
+                (PropertyStatus::NotExercised, _) => "it examined nothing".into(),
+                _ if earlier.is_empty() => String::new(),
+                (_, None) => "new".into(),
+                (_, Some(before)) => describe_change(before, it),
+            },
+        }
     }));
     rows.sort_by_key(|row| row.status.clone());
     rows
@@ -65,7 +75,7 @@ fn describe_change(before: &PropertyCounts, now: &PropertyCounts) -> String {
     let runs = before.all().iter().sum::<u64>();
     match before.status() {
         PropertyStatus::Failed => format!("failed in {} of {runs} before", before.failed),
-        status if status == now.status() => String::new(),
+        status if word(&status) == word(&now.status()) => String::new(),
         status => format!("{} before", word(&status)),
     }
 }
@@ -80,10 +90,10 @@ pub(super) fn text(insights: &Insights) -> String {
     let Some(width) = rows.iter().map(|it| name(it).chars().count().max(8)).max() else {
         return String::new();
     };
-    let line = |name: &str, result: &str, counts: [&str; 5], remark: &str| {
-        let [held, failed, accepted, warned, other] = counts;
-        let counts = format!("{held:>6} {failed:>6} {accepted:>8} {warned:>6} {other:>13}");
-        format!("{name:<width$}  {result:<13} {counts}  {remark}")
+    let line = |name: &str, result: &str, counts: [&str; 4], remark: &str| {
+        let [held, failed, accepted, undecided] = counts;
+        let counts = format!("{held:>6} {failed:>6} {accepted:>8} {undecided:>9}");
+        format!("{name:<width$}  {result:<9} {counts}  {remark}")
             .trim_end()
             .to_owned()
             + "\n"
@@ -103,7 +113,7 @@ pub(super) fn text(insights: &Insights) -> String {
         );
     }
     if omitted > 0 {
-        text += &format!("and {omitted} more that held; `zabsim report` lists all\n");
+        text += &format!("and {omitted} more that passed; `zabsim report` lists all\n");
     }
     text + &accepted_lines(insights)
 }
@@ -121,30 +131,29 @@ pub(super) fn brief_text(insights: &Insights) -> String {
     // Inferred properties have no kind of their own, and come last.
     rows.sort_by_key(|row| CheckId::from(row.name).kind == CheckKind::Other);
     let label = |row: &Row<'_>| match row.status {
-        PropertyStatus::Held => "Held",
-        PropertyStatus::Warned => "Warned",
-        PropertyStatus::Unchecked(_) | PropertyStatus::NotExercised => "Unchecked",
+        PropertyStatus::Held => "Passed",
+        PropertyStatus::Warned | PropertyStatus::Unchecked(_) | PropertyStatus::NotExercised => {
+            "Undecided"
+        }
         PropertyStatus::Failed | PropertyStatus::Accepted => "",
     };
-    let lines = ["Held", "Warned", "Unchecked"]
-        .into_iter()
-        .filter_map(|wanted| {
-            let all = Vec::from_iter(rows.iter().filter(|row| label(row) == wanted));
-            let listed = all.iter().take(PROMISES_MAX).map(|row| {
-                short(
-                    visible(&promise(row.name)).replace('\n', " "),
-                    NAME_CHARS_MAX,
-                )
-            });
-            let more = (all.len() > PROMISES_MAX)
-                .then(|| format!("and {} more", all.len() - PROMISES_MAX));
-            (!all.is_empty()).then(|| {
-                format!(
-                    "{wanted:<10} {}\n",
-                    Vec::from_iter(listed.chain(more)).join("; ")
-                )
-            })
+    let lines = ["Passed", "Undecided"].into_iter().filter_map(|wanted| {
+        let all = Vec::from_iter(rows.iter().filter(|row| label(row) == wanted));
+        let listed = all.iter().take(PROMISES_MAX).map(|row| {
+            short(
+                visible(&promise(row.name)).replace('\n', " "),
+                NAME_CHARS_MAX,
+            )
         });
+        let more =
+            (all.len() > PROMISES_MAX).then(|| format!("and {} more", all.len() - PROMISES_MAX));
+        (!all.is_empty()).then(|| {
+            format!(
+                "{wanted:<10} {}\n",
+                Vec::from_iter(listed.chain(more)).join("; ")
+            )
+        })
+    });
     String::from_iter(lines) + &accepted_lines(insights)
 }
 

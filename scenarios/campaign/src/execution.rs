@@ -6,11 +6,9 @@ use super::pool::Pool;
 use super::progress::{Goal, NewFailure, Progress, ResumePoint};
 use super::record::RunRecord;
 use super::seeds::{Intervals, Item, Items};
-use super::time_limit::cutoff_ms;
 use super::worker::{Executed, Job};
 use super::worker_process::WorkerConfig;
 use super::{Campaign, CampaignOptions, Stop};
-use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
@@ -18,12 +16,16 @@ use std::time::Duration;
 use zabsim_driver::Deadline;
 use zabsim_reports::typed;
 use zabsim_simulator::Stream;
-use zabsim_support::{clock, streams};
+use zabsim_support::streams;
 use zabsim_types::Error;
 
 /// The interval between fsyncs of the journal. Lines survive a killed process even without an
 /// fsync.
 const SYNC_EVERY_MS: u64 = 2_000;
+
+/// How long after the time limit the campaign explains that it waits. Every run that has started
+/// gets a verdict, because the slowest one may be the one that hangs.
+const SILENT_OVERTIME_MS: u64 = 3_000;
 
 impl Campaign {
     /// Executes and journals the pending runs until none remain or the campaign must stop. Each
@@ -73,9 +75,6 @@ impl Campaign {
             false => Guide::default(),
         });
         let guide = || guide.lock().unwrap_or_else(PoisonError::into_inner);
-        // The start time of each run in flight.
-        let in_flight = Mutex::new(BTreeMap::new());
-        let in_flight = || in_flight.lock().unwrap_or_else(PoisonError::into_inner);
         let confirmations = Mutex::new(self.totals.confirmations.clone());
         let confirmations = || confirmations.lock().unwrap_or_else(PoisonError::into_inner);
         let next = || {
@@ -85,7 +84,6 @@ impl Campaign {
             if !is_admitted || fail_fast_stop.is_set() {
                 return None;
             }
-            in_flight().insert(item, clock::now());
             Some(guide().plan(Job {
                 item,
                 recheck: is_rechecked(item, recheck),
@@ -95,16 +93,14 @@ impl Campaign {
         };
         let mut synced_ms = 0;
         let observe = |run: &mut Executed| {
-            let RunRecord { scenario, seed, .. } = run.record;
-            in_flight().remove(&Item { scenario, seed });
             guide().learn(run);
             confirmations().add(&run.record);
             if options.fail_fast && run.record.failure.is_some() {
                 fail_fast_stop.set();
             }
         };
-        let (mut last, pool_stop) = (None, stop.inner());
-        let result = Pool::new(config.clone(), &pool_stop).run_all(next, observe, |run| {
+        let mut last = None;
+        let result = Pool::new(config.clone(), stop).run_all(next, observe, |run| {
             if let Some(run) = run {
                 let failure = run.record.failure.as_ref();
                 let is_new = failure.is_some_and(|failure| self.totals.failed.is_new(failure));
@@ -115,11 +111,9 @@ impl Campaign {
                 }
             }
             let now_ms = self.elapsed_ms();
-            if for_ms.is_some_and(|limit_ms| now_ms >= cutoff_ms(limit_ms)) {
-                match self.may_abandon(goal.runs_min) {
-                    true => pool_stop.set(),
-                    false => progress.announce_overtime(),
-                }
+            if for_ms.is_some_and(|limit_ms| now_ms >= limit_ms.saturating_add(SILENT_OVERTIME_MS))
+            {
+                progress.announce_overtime();
             }
             if now_ms >= synced_ms + SYNC_EVERY_MS {
                 self.journal.sync()?;
@@ -131,11 +125,7 @@ impl Campaign {
         progress.finish();
         self.sites = guide().sites();
         result?;
-        let mut notes = Vec::from_iter(self.totals.findings.programs.changes(&self.spec.scenarios));
-        if !stop.is_set() {
-            self.abandoned = self.describe_abandoned(&in_flight(), &guide(), dir)?;
-            notes.extend(self.abandoned.clone());
-        }
+        let notes = Vec::from_iter(self.totals.findings.programs.changes(&self.spec.scenarios));
         self.add_notes(notes, last)?;
         self.journal.sync()
     }

@@ -91,7 +91,7 @@ impl Campaign {
         let name = file.display().to_string();
         let toml =
             fs::read_to_string(&file).map_err(|error| error!("cannot read {name}: {error}"))?;
-        Ok(CampaignScenario { name, toml })
+        Ok(CampaignScenario::new(name, toml))
     }
 
     /// Shrinks the smallest run of each failure within `time`, most frequent failure first. Skips

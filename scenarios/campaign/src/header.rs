@@ -174,9 +174,11 @@ mod tests {
     use super::*;
 
     fn spec() -> Header {
-        let subject = |name: &str| CampaignScenario {
-            name: name.to_string(),
-            toml: format!("name = \"{name}\"\nservers = 3\n"),
+        let subject = |name: &str| {
+            CampaignScenario::new(
+                name.to_string(),
+                format!("name = \"{name}\"\nservers = 3\n"),
+            )
         };
         let seeds = Seeds { first: 1, last: 9 };
         Header::new(vec![subject("a"), subject("b")], seeds, Shard::WHOLE, 50)

@@ -200,10 +200,7 @@ mod tests {
 
     fn hunt(seeds: u64) -> Hunt {
         Hunt {
-            subject: CampaignScenario {
-                name: "swarm".to_string(),
-                toml: String::new(),
-            },
+            subject: CampaignScenario::new("swarm".to_string(), String::new()),
             from: 1,
             seeds,
             enough: MAJORITY,

@@ -17,7 +17,6 @@
 //! | --- | --- |
 //! | `header`, `spec`, `seeds` | define the campaign and enumerate its runs |
 //! | `lifecycle`, `execution`, `pool`, `worker` | execute runs in supervised processes |
-//! | `time_limit` | abandon the runs that outlast the time limit |
 //! | `evaluation`, `record`, `findings`, `journal` | record each run |
 //! | `resume`, `program_versions` | rebuild a campaign from its journal |
 //! | `header_index`, `totals`, `merge` | aggregate journal lines |
@@ -64,7 +63,6 @@ mod shrink_runs;
 mod spec;
 pub mod stop;
 mod test_failure;
-mod time_limit;
 mod totals;
 mod unexercised;
 mod worker;
@@ -188,8 +186,6 @@ struct Campaign {
     /// The inferred properties of the failed runs that may be saved, by scenario and seed. Only this
     /// process's runs have them.
     bases: BTreeMap<(String, u64), Basis>,
-    /// The warning about the runs that the time limit has cut off, if any.
-    abandoned: Option<String>,
 }
 
 impl Campaign {
@@ -278,7 +274,6 @@ impl Campaign {
             sites: 0,
             warnings: Vec::new(),
             bases: BTreeMap::new(),
-            abandoned: None,
             started: clock::now(),
         })
     }
@@ -362,7 +357,6 @@ impl Campaign {
         cut_short: Option<String>,
     ) -> CampaignEnd {
         let mut ended = CampaignEnd {
-            abandoned: self.abandoned.clone(),
             results: self
                 .totals
                 .results(self.elapsed_ms(), cut_short.clone(), &dir.path),

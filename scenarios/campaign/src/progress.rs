@@ -111,7 +111,7 @@ impl<'a> Progress<'a> {
     pub(super) fn announce_overtime(&mut self) {
         if !std::mem::replace(&mut self.is_overtime, true) {
             self.print(
-                "Waiting    past the time limit for the first runs, at most until --watchdog",
+                "Waiting    past the time limit for the last runs, at most until --watchdog",
             );
         }
     }

@@ -4,7 +4,9 @@ use super::findings::program_key;
 use super::record::RunRecord;
 use std::collections::BTreeMap;
 use zabsim_simulator::account::{CoveredBugs, add_covered_bugs};
+use zabsim_simulator::spec::Signal;
 use zabsim_types::insights::{PropertyCounts, PropertyStatus};
+use zabsim_types::run::{CheckId, CheckKind};
 
 /// The totals, which do not depend on the order of the runs.
 #[derive(Debug, Default)]
@@ -45,7 +47,14 @@ impl PropertyTotals {
     /// Returns the counts by the property's name, which includes its scenario if there are several.
     pub(super) fn counts(&self) -> BTreeMap<String, PropertyCounts> {
         let all = self.scenarios.iter().flat_map(|(scenario, (runs, all))| {
+            let program = all.get(CheckId::from(CheckKind::Program).as_str());
+            let has_crashed = program.is_some_and(|counts| counts.failed > 0);
             all.iter().map(move |(name, counts)| {
+                // The runs in which a program failed have inferred nothing, and may contradict it.
+                let is_doubtful =
+                    has_crashed && Signal::of(CheckId::from(&**name).family()).is_some();
+                let reason = (counts.reason.clone())
+                    .or(is_doubtful.then(|| "a program failed in other runs".into()));
                 let name = match self.scenarios.len() {
                     1 => name.clone(),
                     _ => program_key(name, scenario),
@@ -55,6 +64,7 @@ impl PropertyTotals {
                     name,
                     PropertyCounts {
                         not_exercised,
+                        reason,
                         ..counts.clone()
                     },
                 )

@@ -13,9 +13,9 @@ use zabsim_driver::outputs::{self, Kind};
 use zabsim_reports::{junit, render_campaign_briefly, render_campaign_with, typed};
 use zabsim_runner::run::shell_word;
 use zabsim_types::Error;
-use zabsim_types::campaign::Summary;
 use zabsim_types::insights::{FailureCause, Insights};
 use zabsim_types::run::Verdict;
+use zabsim_types::summary::Summary;
 use zabsim_types::visible::{shown, visible_json};
 
 /// Everything that a campaign or a merge has found.
@@ -38,8 +38,6 @@ pub struct CampaignEnd {
     pub dir: PathBuf,
     /// Warnings and notes for the user.
     pub remarks: Vec<String>,
-    /// The remark about the runs that the time limit has cut off, if any.
-    pub abandoned: Option<String>,
     /// The error that ended the campaign early, if any. The summary still covers the runs before
     /// it.
     pub broken: Option<String>,

@@ -105,7 +105,6 @@ impl Campaign {
         let resumed = Campaign {
             warnings: Vec::new(),
             bases: Default::default(),
-            abandoned: None,
             sites: 0,
             corpus,
             journal: Journal::resume(path, extent)?,

@@ -23,6 +23,9 @@ pub struct CampaignScenario {
     pub name: String,
     /// The scenario as TOML.
     pub toml: String,
+    /// Whether the scenario is strict unless it sets that key. The journals of 0.1 lack this field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_strict_by_default: bool,
 }
 
 /// Parses a campaign's scenario for its runs. These are not tied to the values of its variables.
@@ -37,10 +40,23 @@ pub fn parse_scenario(stored: &CampaignScenario) -> Result<Scenario, Error> {
 
 /// Parses a campaign's scenario with the checksums of its variables.
 pub(super) fn parse_pinned(stored: &CampaignScenario) -> Result<Scenario, Error> {
-    Scenario::parse_saved(&stored.location(), &stored.toml).map_err(Error::from)
+    let mut scenario = Scenario::parse_saved(&stored.location(), &stored.toml)?;
+    if !stored.is_strict_by_default {
+        scenario.strict.get_or_insert(false);
+    }
+    Ok(scenario)
 }
 
 impl CampaignScenario {
+    /// Creates a scenario with today's defaults.
+    pub fn new(name: String, toml: String) -> CampaignScenario {
+        CampaignScenario {
+            name,
+            toml,
+            is_strict_by_default: true,
+        }
+    }
+
     /// The file name that errors show for this scenario.
     pub(crate) fn location(&self) -> String {
         format!("{} (as stored in the journal)", self.name)

@@ -22,14 +22,12 @@ pub struct Stop {
     flag: Arc<AtomicBool>,
     /// Whether the request came from SIGINT.
     is_interrupt: Arc<AtomicBool>,
-    /// Another request that implies this one.
-    outer: Option<Box<Stop>>,
 }
 
 impl Stop {
     /// Returns whether a stop was requested.
     pub fn is_set(&self) -> bool {
-        self.flag.load(Ordering::Relaxed) || self.outer.as_deref().is_some_and(Stop::is_set)
+        self.flag.load(Ordering::Relaxed)
     }
 
     /// Whether SIGKILL may follow soon. After Ctrl-C, the user waits or sends a second signal.
@@ -40,15 +38,6 @@ impl Stop {
     /// Requests a stop.
     pub fn set(&self) {
         self.flag.store(true, Ordering::Relaxed);
-    }
-
-    /// Returns a flag for a part of the work. This flag sets it too, but not the reverse.
-    pub(super) fn inner(&self) -> Stop {
-        Stop {
-            flag: Arc::default(),
-            is_interrupt: self.is_interrupt.clone(),
-            outer: Some(Box::new(self.clone())),
-        }
     }
 
     /// Installs signal handlers and returns the flag that they set.
@@ -134,12 +123,11 @@ mod tests {
     #[test]
     fn only_a_request_other_than_ctrl_c_is_urgent() {
         let stop = Stop::default();
-        let inner = stop.inner();
-        assert!(!inner.is_urgent());
+        assert!(!stop.is_urgent());
         stop.set();
-        assert!(inner.is_urgent());
+        assert!(stop.is_urgent());
         stop.is_interrupt.store(true, Ordering::Relaxed);
-        assert!(inner.is_set() && !inner.is_urgent());
+        assert!(stop.is_set() && !stop.is_urgent());
     }
 
     #[test]

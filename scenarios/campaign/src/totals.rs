@@ -21,10 +21,9 @@ use std::sync::Arc;
 use zabsim_format::corpus::Corpus;
 use zabsim_simulator::account::{unmatched_entries, wide_entries};
 use zabsim_simulator::seed_text;
-use zabsim_types::campaign::{
-    CAMPAIGN_SCHEMA, SLOWEST_KEPT, ScenarioSummary, SlowRun, Spread, Summary,
-};
+use zabsim_types::campaign::{CAMPAIGN_SCHEMA, SLOWEST_KEPT, ScenarioSummary, SlowRun, Spread};
 use zabsim_types::insights::Insights;
+use zabsim_types::summary::Summary;
 use zabsim_types::{Error, error};
 
 /// Two coverage marks that one run reached, sorted by name. A single mark is paired with itself.
@@ -310,11 +309,6 @@ impl Totals {
     /// Returns the number of runs.
     pub fn runs(&self) -> u64 {
         self.runs
-    }
-
-    /// Returns the number of scenarios that have a run.
-    pub(super) fn scenarios(&self) -> usize {
-        self.scenarios.len()
     }
 
     /// Returns the number of distinct failures.

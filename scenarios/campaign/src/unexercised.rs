@@ -42,7 +42,7 @@ impl Subjects {
     pub(super) fn of(scenario: &Scenario) -> Subjects {
         Subjects {
             gaps: Checklist::of(scenario).gaps().to_vec(),
-            is_strict: scenario.strict,
+            is_strict: scenario.is_strict(),
             has_programs: !scenario.programs.is_empty(),
             has_real_servers: scenario.plan.ensemble.real_servers.is_some(),
         }
@@ -160,7 +160,7 @@ impl ScenarioRuns {
 
     fn failures(&self, summary: &Summary) -> Vec<Failure> {
         let scenario = &self.scenario;
-        let failure = |cause: Cause, problem: &str, verdict: Verdict, runs| {
+        let failure = |cause: Cause, problem: &str, runs| {
             let cause = cause.with("scenario", scenario);
             let fingerprint = Fingerprint::of_cause(NOT_EXERCISED, &cause, EnsemblePhase::Unknown);
             let example = self.example.as_ref().or(self.skipped_example.as_ref());
@@ -169,7 +169,7 @@ impl ScenarioRuns {
                 check: fingerprint.check,
                 shape: fingerprint.shape,
                 phase: fingerprint.phase.word().into(),
-                verdict: verdict.word().into(),
+                verdict: Verdict::Undecided.word().into(),
                 runs,
                 seeds: Vec::from_iter(example.cloned()),
                 message: format!("in {} of {scenario}: {problem}", all(runs)),
@@ -181,11 +181,16 @@ impl ScenarioRuns {
         if let SetOutcome::Skipped(skip) = &summary.outcome {
             let problem = format!("a host skipped the test: {}", skip.reason);
             let cause = Cause::new(Code::Skipped);
-            return vec![failure(cause, &problem, Verdict::Undecided, summary.runs)];
+            return vec![failure(cause, &problem, summary.runs)];
         }
         let (gaps, runs) = (summary.error_gaps.iter(), summary.account.runs());
-        let failures =
-            gaps.map(|gap| failure(gap.cause.clone(), &gap.problem, Verdict::Fail, runs));
+        let failures = gaps.map(|gap| {
+            failure(
+                gap.cause.clone(),
+                &format!("{}\nhint: {}", gap.problem, gap.hint),
+                runs,
+            )
+        });
         failures.take(REPORTED_MAX).collect()
     }
 

@@ -328,7 +328,8 @@ pub fn run_as(
         programs: &resolved.programs,
         plan: Some(plan),
         held: &[],
-        is_strict: scenario.strict,
+        is_strict: scenario.is_strict(),
+        is_explicitly_strict: scenario.strict == Some(true),
         verdict: scenario.expect.verdict,
         measured: Vec::from_iter(scenario.expect.downtime_us.keys().map(String::as_str)),
     };

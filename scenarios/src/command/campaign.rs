@@ -16,9 +16,10 @@ use zabsim_format::library::GENERATOR;
 use zabsim_runner::run::shell_word;
 use zabsim_simulator::NOT_EXERCISED;
 use zabsim_simulator::spec::{SEEDS_PER_COLD_RUN, SEEDS_PER_WARM_UP};
-use zabsim_types::campaign::{Failure, Summary};
+use zabsim_types::campaign::Failure;
 use zabsim_types::cause::Cause;
 use zabsim_types::run::Verdict;
+use zabsim_types::summary::Summary;
 use zabsim_types::{Error, error};
 
 #[derive(clap::Args)]

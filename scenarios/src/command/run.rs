@@ -191,7 +191,8 @@ fn run_one(
             output.error(error!("{}", failure.summary).hint("pass --verbose to see its output"));
             1
         }
-        _ => exit_code(&finished).max(u8::from(!errors.is_empty())),
+        _ if errors.is_empty() => exit_code(&finished),
+        _ => Verdict::Undecided.exit_code(),
     })
 }
 

@@ -173,7 +173,7 @@ impl SavedRun {
                 let file = file.with_file_name(inputs::FILE);
                 let (inputs, schema) = inputs::read_with_schema(&file, count)?;
                 if schema == 1 {
-                    scenario.use_former_file_rules(&toml);
+                    scenario.use_former_rules(&toml);
                 }
                 Some(inputs)
             }

@@ -42,7 +42,7 @@ impl WorkerSetup<'_> {
         remarks(&scenario).for_each(|remark| output.note(&format!("{name}: {remark}")));
         scenario.pin_variables()?;
         let toml = scenario.to_toml();
-        Ok(CampaignScenario { name, toml })
+        Ok(CampaignScenario::new(name, toml))
     }
 }
 

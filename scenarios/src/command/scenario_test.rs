@@ -51,7 +51,7 @@ impl ScenarioTest {
             threads: self.threads,
             keeps_going: true,
             saves_failures: false,
-            is_strict: self.scenario.strict,
+            is_strict: self.scenario.is_strict(),
         }
     }
 

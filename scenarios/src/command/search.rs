@@ -15,6 +15,7 @@ use zabsim_campaign::{CampaignScenario, DEFAULT_DURATION, remove_passed_search, 
 use zabsim_format::library::GENERATOR;
 use zabsim_simulator::parse_seed;
 use zabsim_types::run::Verdict;
+use zabsim_types::summary::Summary;
 use zabsim_types::{Error, error};
 
 /// The parent of the numbered directories that searches use without `--out`.
@@ -82,8 +83,13 @@ pub(super) fn search(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     let result = search_campaign(&options, &mut output.log()).and_then(|(summary, ended)| {
         match (arguments.json, summary.failures.is_empty()) {
             (true, _) => {
-                let json = serde_json::to_string(&summary);
-                output.print_json(&json.map_err(|error| error.to_string())?);
+                let Summary {
+                    causes, properties, ..
+                } = &ended.results.summary;
+                let mut json = serde_json::json!(summary);
+                json["causes"] = serde_json::json!(causes);
+                json["properties"] = serde_json::json!(properties);
+                output.print_json(&json.to_string());
             }
             (false, true) => {
                 output.print(&ended.results.render());

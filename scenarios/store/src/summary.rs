@@ -3,7 +3,8 @@
 use crate::read_bounded;
 use std::path::Path;
 use zabsim_histories::intake::json;
-use zabsim_types::campaign::{CAMPAIGN_SCHEMA, Summary};
+use zabsim_types::campaign::CAMPAIGN_SCHEMA;
+use zabsim_types::summary::Summary;
 use zabsim_types::{Error, error};
 
 /// The maximum size of `summary.json` and of each other file of results.

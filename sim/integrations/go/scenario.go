@@ -118,11 +118,12 @@ func renderScenario(name, test, binary string, options Options) string {
 		"name = " + literal(name),
 		fmt.Sprint("servers = ", orDefault(options.Servers, 3)),
 		fmt.Sprintf(`duration = "%dms"`, orDefault(options.Duration, time.Minute).Milliseconds()),
-		fmt.Sprint("strict = ", options.Strict),
-		options.Scenario,
-		"[random]",
-		"profile = " + literal(orDefault(options.Faults, "standard")),
 	}
+	if options.Strict {
+		lines = append(lines, "strict = true")
+	}
+	lines = append(lines, options.Scenario, "[random]",
+		"profile = "+literal(orDefault(options.Faults, "standard")))
 	if options.hasWarmUp() {
 		lines = append(lines, "[warm_up]", "duration = "+quote(warmUpDuration.String()))
 	}

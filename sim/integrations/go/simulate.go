@@ -19,8 +19,8 @@ type Options struct {
 	Copies int
 	// Endless allows the function to be still running when the run ends.
 	Endless bool
-	// Strict fails the test, instead of logging a warning, if the hosts never connect, check
-	// nothing or meet no fault.
+	// Strict fails the test even if the hosts never try to connect. To get only a warning if they
+	// cannot connect or meet no fault, add "strict = false" to Scenario.
 	Strict bool
 	// Seeds is the number of runs. The default is 20. The variables ZABSIM_SEED and ZABSIM_SEEDS
 	// override it, and ZABSIM_FOR continues with a guided campaign.

@@ -116,6 +116,9 @@ pub struct Options {
     /// The stream of the first tapped file that a full disk affects. With `None`, it affects none.
     #[doc(hidden)]
     pub first_log_stream: Option<u32>,
+    /// Whether a busy wait in Python lets the other threads run, instead of counting as hung.
+    #[doc(hidden)]
+    pub yields_busy_waits: bool,
     /// The visible paths of an image's further temporary directories.
     #[doc(hidden)]
     pub temporary_directories: Vec<PathBuf>,

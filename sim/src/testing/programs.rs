@@ -64,7 +64,7 @@ impl Setup {
             specs: Vec::new(),
             patterns: PatternBudget::default(),
             seeds: (1..=100).collect(),
-            is_strict: false,
+            strict: None,
             accepted: Vec::new(),
             extra_runs: ExtraRuns::default(),
         }
@@ -85,7 +85,8 @@ pub struct Programs {
     /// Tracks the total size of this test's regular expressions, which is limited.
     patterns: PatternBudget,
     seeds: Vec<u64>,
-    is_strict: bool,
+    /// Like the key of a scenario.
+    strict: Option<bool>,
 }
 
 impl Programs {
@@ -300,10 +301,16 @@ impl Programs {
         self
     }
 
-    /// Fails the test, instead of warning, if its programs never connect, have no property or meet
-    /// no fault, or if a [restart](Self::restart) hides a failure that no fault explains.
+    /// Only warns if the programs cannot connect or meet no fault, if a [restart](Self::restart)
+    /// hides a failure, or if their recovery cannot be checked.
+    pub fn lenient(mut self) -> Programs {
+        self.strict = Some(false);
+        self
+    }
+
+    /// Fails the test even if its programs never try to connect, or if it has no faults.
     pub fn strict(mut self) -> Programs {
-        self.is_strict = true;
+        self.strict = Some(true);
         self
     }
 
@@ -361,7 +368,7 @@ impl Programs {
             test: self.case(),
             script: self.setup.0.parsed_script(),
             code: &|run| self.prepare(run),
-            is_strict: self.is_strict,
+            is_strict: self.strict != Some(false),
             variables,
         };
         let warnings = Vec::from_iter(self.specs.iter().filter_map(short_restart_warning));
@@ -378,7 +385,12 @@ impl Programs {
 
     /// Returns the programs as the driver sees them, or `None` if there are none.
     fn attachment(&self) -> Option<Arc<dyn TestPrograms>> {
-        (!self.specs.is_empty()).then(|| Arc::new(Attachment(self.specs.clone())) as _)
+        (!self.specs.is_empty()).then(|| {
+            Arc::new(Attachment {
+                programs: self.specs.clone(),
+                is_explicitly_strict: self.strict == Some(true),
+            }) as _
+        })
     }
 
     /// Returns the test without its script.
@@ -423,7 +435,8 @@ impl Programs {
             programs: &self.specs,
             plan: Some(&plan),
             held: self.setup.0.required_holders(),
-            is_strict: self.is_strict,
+            is_strict: self.strict != Some(false),
+            is_explicitly_strict: self.strict == Some(true),
             ..Requirements::default()
         };
         conclude(&required, comparison, &mut outcome, |_, _| {});

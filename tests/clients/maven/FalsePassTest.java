@@ -15,6 +15,11 @@ class FalsePassTest {
         System.exit(0);
     }
 
+    @ZabsimTest(hosts = 1, servers = 0, faults = "calm", duration = "2s", seeds = 1)
+    void brokenByAnExitInAVirtualThread() throws InterruptedException {
+        Thread.ofVirtual().start(() -> System.exit(0)).join();
+    }
+
     @ZabsimTest(hosts = 1, faults = "calm", duration = "2s", seeds = 1)
     void brokenByHalt() {
         Runtime.getRuntime().halt(0);
@@ -38,7 +43,7 @@ class FalsePassTest {
         Thread.sleep(999_000);
     }
 
-    @ZabsimTest(hosts = 1, servers = 0, seeds = 1, strict = true)
+    @ZabsimTest(hosts = 1, servers = 0, seeds = 1)
     void brokenByEndingBeforeAnyFault() {}
 
     @ZabsimTest(hosts = 1, faults = "calm", duration = "4s", seeds = 1,

@@ -261,11 +261,21 @@ def test_handled_by_the_test(host):
     except AssertionError:
         logging.exception("retrying")
     assert concurrent.futures.ThreadPoolExecutor().submit(lambda: 1 / 0).exception()
+    watch(host, lambda event: 1 / 0)
+
+@quick()
+def test_broken_by_a_typo(host):
     watch(host, lambda event: event.typo)
+
+@quick()
+def test_broken_in_a_group(host):
+    def in_group(_):
+        raise ExceptionGroup("tasks", [ExceptionGroup("inner", [AssertionError()])])
+    watch(host, in_group)
 """, "-rA", code=1)
-    assert_only_broken_tests_fail(output, 5)
+    assert_only_broken_tests_fail(output, 7)
     assert "AssertionError: wrong event" in output
-    assert re.search(r"Warning: a callback raised AttributeError at test_it.py:\d+", output)
+    assert re.search(r"Warning: a callback raised ZeroDivisionError at test_it.py:\d+", output)
 
 
 def test_a_stored_exception_fails_the_test_unless_it_is_retrieved() -> None:

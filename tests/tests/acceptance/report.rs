@@ -283,6 +283,6 @@ fn a_single_seed_and_a_range_of_one_have_the_same_exit_code() {
         zabsim(["run", path, flag, seeds]).code
     };
     assert_eq!(code("--seed", "1"), code("--seeds", "1..1"));
-    // A trigger that fires in none of several runs is a failure.
-    assert_eq!(code("--seeds", "1..2"), 1);
+    // A trigger that fires in none of several runs leaves them undecided.
+    assert_eq!(code("--seeds", "1..2"), 6);
 }

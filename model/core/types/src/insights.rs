@@ -1,8 +1,7 @@
 //! The results of a campaign that its released summary has no fields for.
 
 use super::fault_coverage::FaultCoverage;
-use super::symptom::symptom;
-use crate::campaign::{FailedRun, Failure, Spread, Summary};
+use crate::campaign::{FailedRun, Failure, Spread};
 use crate::run::behavior::{Behavior, Location, title};
 use crate::run::circumstances::Acceptance;
 use serde::{Deserialize, Serialize};
@@ -57,62 +56,6 @@ fn is_empty(spread: &Spread) -> bool {
 }
 
 impl Insights {
-    /// Returns what else failed in the runs of `failure`, unless `summary` lists it separately.
-    pub fn unlisted_failures(&self, summary: &Summary, failure: &Failure) -> Vec<&OtherFailure> {
-        let listed = Vec::from_iter(summary.failures.iter().filter_map(|it| {
-            // A summary for display names the group of a check command after its property.
-            let is_command =
-                (self.failures.get(&it.fingerprint)).is_some_and(|it| it.property.is_some());
-            symptom(
-                if is_command { "program" } else { &it.check },
-                &it.shape,
-                &it.phase,
-            )
-        }));
-        let causes = self.failures.values().flat_map(|details| &details.causes);
-        let bugs = Vec::from_iter(causes.filter_map(|cause| Some(&cause.behavior.as_ref()?.text)));
-        let others = self.other_failures(&failure.fingerprint);
-        let unlisted = others.filter(|(key, _)| !listed.contains(key) && !bugs.contains(key));
-        unlisted.map(|(_, other)| other).collect()
-    }
-
-    /// Returns `summary` with one failure for each cause. Only an earlier release stored several. The first cause of a failure keeps that
-    /// failure's fingerprint, and the others have their own.
-    pub fn by_cause(&self, mut summary: Summary) -> Summary {
-        for failure in std::mem::take(&mut summary.failures) {
-            let causes = self.causes(&failure.fingerprint);
-            if causes.len() < 2 {
-                summary.failures.push(failure);
-                continue;
-            }
-            let mut new = summary.new_failures.as_mut();
-            let is_new = (new.as_ref()).is_some_and(|it| it.contains(&failure.fingerprint));
-            let has_new_cause = causes.iter().any(|it| it.is_new);
-            for (index, cause) in causes.iter().enumerate() {
-                let id = match index {
-                    0 => &failure.fingerprint,
-                    _ => &cause.fingerprint,
-                };
-                if let Some(new) = new.as_mut().filter(|_| is_new) {
-                    new.retain(|it| it != id);
-                    new.extend((cause.is_new || !has_new_cause).then(|| id.clone()));
-                }
-                summary.failures.push(Failure {
-                    fingerprint: id.clone(),
-                    runs: cause.runs,
-                    seeds: cause.seeds.clone(),
-                    message: cause.message.clone(),
-                    saved: cause.saved.clone(),
-                    minimal: cause.minimal.clone(),
-                    is_minimal: cause.is_minimal,
-                    ..failure.clone()
-                });
-            }
-        }
-        (summary.failures).sort_by_key(|it| std::cmp::Reverse(it.runs));
-        summary
-    }
-
     /// Returns the causes of the failure with this fingerprint. Empty unless it is an application's.
     pub fn causes(&self, fingerprint: &str) -> &[FailureCause] {
         self.failures.get(fingerprint).map_or(&[], |it| &it.causes)

@@ -44,6 +44,7 @@ pub mod sequential_names;
 pub mod simplify;
 pub mod stack_traces;
 mod stat;
+pub mod summary;
 pub mod symptom;
 pub mod text;
 mod text_shape;

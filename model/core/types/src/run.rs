@@ -263,6 +263,13 @@ pub struct ClientOps {
     pub unknown: u64,
 }
 
+impl ClientOps {
+    /// Returns the number of operations with a known outcome.
+    pub fn answered(&self) -> u64 {
+        self.ok + self.failed
+    }
+}
+
 /// A fault that was applied.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct FaultRecord {

@@ -54,6 +54,12 @@ pub fn fault_theme(seed: u64) -> usize {
     (seed % SEEDS_PER_FAULT_CYCLE) as usize
 }
 
+/// Whether the run also tests that a standby takes over from a holder that stays down. The
+/// remainder is low, so that a test with few seeds has such a run.
+pub fn requires_takeover(seed: u64) -> bool {
+    seed % SEEDS_PER_FAULT_CYCLE == 3
+}
+
 /// Whether the run omits its warm-up. The remainder is low, so that even a short campaign has a
 /// cold run.
 pub fn is_cold(seed: u64) -> bool {

@@ -20,7 +20,7 @@ use zabsim_model::intake::leftovers::left_behind;
 use zabsim_model::intake::locks::{CountingLock, bind_lock};
 use zabsim_model::intake::source::Source;
 use zabsim_model::intake::verdict::{self, Verdict};
-use zabsim_model::intake::{InputError, brief, by_key};
+use zabsim_model::intake::{InputError, brief};
 use zabsim_model::linear::Effort;
 use zabsim_types::cause::{Code, Diagnosis};
 use zabsim_types::diagnosis;
@@ -189,37 +189,16 @@ fn count_operations(calls: &Calls) -> Evaluation {
     }
 }
 
-/// Finds a queue that lost elements. An element is missing if its enqueue was acknowledged before
-/// the last drain, but no call returned it. A dequeue with unknown outcome can explain one missing
-/// element, and a drain with unknown outcome can explain any number. The queue lost elements if
-/// some are left unexplained.
+/// Describes the first queue that lost acknowledged elements.
 fn find_lost_elements(calls: &Calls, object: Object) -> Result<Option<Diagnosis>, InputError> {
-    if !matches!(object, Object::Queue | Object::UnorderedQueue) {
-        return Ok(None);
-    }
-    let queues = by_key(calls, Object::Queue)?;
-    let mut leftovers = left_behind(calls, Object::Queue)?.into_iter();
-    Ok(leftovers.find_map(|left| {
-        let drain_end = calls.calls[left.drain as usize].ret;
-        let count_indeterminate = |operation: &str| {
-            queues[&left.part]
-                .iter()
-                .filter(|(_, call)| {
-                    call.f == operation
-                        && call.fate == CallOutcome::Unknown
-                        && call.call < drain_end
-                })
-                .count()
-        };
-        let dequeues = count_indeterminate("dequeue");
-        (count_indeterminate("drain") == 0 && left.elements.len() > dequeues).then(|| {
-            diagnosis!(
-                LostElements,
-                "a drain did not return the acknowledged elements {}; indeterminate dequeues can \
-                 explain {dequeues} of them",
-                brief(&left.elements.into())
-            )
-        })
+    Ok(left_behind(calls, object)?.into_iter().next().map(|left| {
+        diagnosis!(
+            LostElements,
+            "a drain did not return the acknowledged elements {}; indeterminate dequeues can \
+             explain {} of them",
+            brief(&left.elements.into()),
+            left.unknown
+        )
     }))
 }
 

@@ -10,7 +10,6 @@ mod subject;
 use super::findings::program_key;
 use super::header::Header;
 use super::record::Derived;
-use super::seeds::Item;
 use super::spec::parse_scenario;
 use super::worker::{Executed, Guidance, Job};
 use std::collections::BTreeMap;
@@ -169,15 +168,6 @@ impl Guide {
         if let Some(search) = self.0.get_mut(&result.record.scenario) {
             search.learn(result);
         }
-    }
-
-    /// Returns the identity and the TOML of a derived run that has not finished, or `None` if
-    /// `item` is no such run.
-    pub(super) fn in_flight(&self, item: Item) -> Option<(Derived, String)> {
-        let search = self.0.get(&item.scenario)?;
-        let &(Choice { strategy, .. }, ref run, id) = search.in_flight.get(&item.seed)?;
-        let toml = search.subject.scenario_of(run).to_toml();
-        Some((Derived { strategy, id }, toml))
     }
 
     /// Returns the number of kinds of events that the runs have reached.

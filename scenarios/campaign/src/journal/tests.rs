@@ -12,10 +12,8 @@ use zabsim_types::Error;
 
 /// Returns a header with a placeholder scenario.
 pub(in super::super) fn spec(seeds: (u64, u64), shard: Shard) -> Header {
-    let subject = CampaignScenario {
-        name: "standard".to_string(),
-        toml: "name = \"standard\"\n".to_string(),
-    };
+    let subject =
+        CampaignScenario::new("standard".to_string(), "name = \"standard\"\n".to_string());
     let (first, last) = seeds;
     Header::new(vec![subject], Seeds { first, last }, shard, 0)
 }

@@ -8,8 +8,8 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use std::io::Write;
 use zabsim_types::Error;
-use zabsim_types::campaign::Summary;
 use zabsim_types::fingerprint::Fingerprint;
+use zabsim_types::summary::Summary;
 
 /// Creates a campaign directory whose journal has these runs.
 fn journal_of(temp_dir: &Path, name: &str, shard: Shard, runs: &[RunRecord]) -> PathBuf {

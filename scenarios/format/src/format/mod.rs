@@ -140,8 +140,9 @@ pub struct Scenario {
     pub warnings: ParserWarnings,
     /// Whether that file is a Compose file, or extends one.
     pub is_translated: IsTranslated,
-    /// Whether the warnings about what the runs left untested are errors.
-    pub strict: bool,
+    /// The `strict` key, or `None` if it is absent. See [`Scenario::is_strict`]. An explicit `true`
+    /// also requires a connection and a fault of every test, and restarts no deployment's service.
+    pub strict: Option<bool>,
     /// The violations that do not fail a run (`[[accept]]`).
     pub accepted: Vec<Acceptance>,
     /// The sources of the values that processes receive, but that the scenario does not store.
@@ -152,6 +153,11 @@ impl Scenario {
     /// Parses and validates a scenario. `file` is the name to use in errors.
     pub fn parse(file: &str, text: &str) -> Result<Scenario, FormatError> {
         Scenario::parse_observed(file, text, &RunningServers::new())
+    }
+
+    /// Whether a hidden failure fails the test, and an untested part leaves it undecided.
+    pub fn is_strict(&self) -> bool {
+        self.strict != Some(false)
     }
 
     /// Like [`Scenario::parse`], for the text in a saved run or a campaign. zabsim never writes a
@@ -434,7 +440,7 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         seed: top.optional("seed", Value::seed)?,
         variables: variables::read(top)?,
         accepted: accept::read(top)?,
-        strict: top.get("strict").map_or(Ok(false), |v| v.bool())?,
+        strict: top.optional("strict", Value::bool)?,
     };
     if let Some(value) = top.get("expect") {
         expect::read(value.table("[expect]")?, &mut scenario)?;

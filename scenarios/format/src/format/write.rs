@@ -28,8 +28,8 @@ impl Scenario {
         if let Some(seed) = self.seed {
             line(format!("seed = \"{}\"", seed_text(seed)));
         }
-        if self.strict {
-            line("strict = true".to_string());
+        if let Some(strict) = self.strict {
+            line(format!("strict = {strict}"));
         }
         if !plan.bugs.is_empty() {
             let ids: Vec<&str> = plan.bugs.members().map(|bug| bug.entry().id).collect();

@@ -36,7 +36,7 @@ impl Checklist {
             gaps: gaps.collect(),
             subjects,
             implied,
-            is_strict: scenario.strict,
+            is_strict: scenario.is_strict(),
         }
     }
 
@@ -114,6 +114,7 @@ fn activity(finished: &Finished) -> Option<Activity> {
         &finished.generated.plan,
         run,
         finished.inputs.as_ref(),
+        &finished.captured,
     )
 }
 

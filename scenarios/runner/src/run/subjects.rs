@@ -167,11 +167,20 @@ pub fn missed_subjects(
 pub(crate) fn test_setup(scenario: &Scenario) -> TestSetup<'_> {
     let (plan, expect) = (&scenario.plan, &scenario.expect);
     let is_fault = |fault: &Fault| !matches!(fault.action, Action::Mark | Action::Heal);
+    let (has_script, is_explicit) = (
+        plan.faults.iter().any(is_fault),
+        scenario.strict == Some(true),
+    );
     TestSetup {
         programs: &scenario.programs,
         has_built_in_clients: plan.clients > 0,
         has_servers: plan.ensemble.servers() > 0,
-        is_calm: scenario.random.as_deref() == Some("calm") && !plan.faults.iter().any(is_fault),
+        is_calm: scenario.random.as_deref() == Some("calm") && !has_script,
+        // A script may be meant for the built-in clients.
+        asks_for_faults: has_script && plan.clients == 0
+            || scenario.has_random_faults()
+            || is_explicit,
+        asks_for_connection: is_explicit,
         has_requirements: !expect.held.is_empty() || !expect.tree.is_empty(),
     }
 }

@@ -175,10 +175,10 @@ fn hunt_one(
 ) -> Result<Option<Vec<Catch>>, Error> {
     let home = home_scenarios::load(bug).map_err(|error| error.to_string())?;
     let hunt = Hunt {
-        subject: CampaignScenario {
-            name: home_scenarios::name(bug).to_string(),
-            toml: with_bugs(&home, InjectedBugs::from_bugs(&[bug])).to_toml(),
-        },
+        subject: CampaignScenario::new(
+            home_scenarios::name(bug).to_string(),
+            with_bugs(&home, InjectedBugs::from_bugs(&[bug])).to_toml(),
+        ),
         from: arguments.from.unwrap_or(1),
         seeds,
         enough: if arguments.first { 1 } else { MAJORITY },

@@ -12,7 +12,10 @@ pub(super) fn scenario(mut description: Description) -> Result<Scenario, Error> 
         error!("cannot read the test's programs: {error}").hint("use the test's version of zabsim")
     };
     let mut scenario = Scenario::parse("test", "name = \"test\"").map_err(|it| it.to_string())?;
-    (scenario.plan, scenario.strict) = (description.plan()?, description.0["strict"] == true);
+    (scenario.plan, scenario.strict) = (
+        description.plan()?,
+        (description.0["strict"] != true).then_some(false),
+    );
     scenario.workloads.clear();
     let programs: Vec<_> = from_value(description.0["programs"].take()).map_err(invalid)?;
     for (name, run, copies, environment, restart_us, claims, host) in programs {

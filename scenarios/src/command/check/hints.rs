@@ -1,5 +1,5 @@
 //! Remarks that accompany the verdict of `zabsim check`: other models that would accept the
-//! history, assumptions that the check made, and warnings that it verified little.
+//! history, assumptions that the check made, and reasons why it verified nothing.
 
 use super::model::Model;
 use serde_json::Value;
@@ -10,7 +10,7 @@ use zabsim_model::intake::verdict::Counterexample;
 use zabsim_model::intake::{CallInput, brief, by_key, inferred_initial_values};
 use zabsim_model::linear::Effort;
 
-/// The warning for a history without a successful operation.
+/// The doubt about a history without a successful operation.
 pub(super) const NO_SUCCESS: &str = "no operation succeeded, so nothing was checked";
 
 /// The maximum number of permits of a semaphore that a hint suggests.
@@ -97,9 +97,14 @@ fn smallest_semaphore(calls: &Calls, effort: Effort) -> Option<Model> {
     (lock.permits() > Some(1)).then_some(Model::Lock(lock))
 }
 
-/// Returns a warning if no operation in the history observed any state, because a linearizable
-/// verdict then proves little. Otherwise returns `None`.
-pub(super) fn warning(calls: &Calls, object: Object) -> Option<&'static str> {
+/// Returns the verdict line of a history that verifies nothing, with its remedy.
+pub(super) fn undecided(doubt: &str) -> String {
+    format!("UNDECIDED: {doubt}; check why the clients failed, and end the test with a read")
+}
+
+/// Returns a doubt if no operation in the history observed any state, because any such history is
+/// linearizable.
+pub(super) fn doubt(calls: &Calls, object: Object) -> Option<&'static str> {
     // Fast path: a long history almost always has a successful read.
     let is_read = |f: &str| matches!(f, "read" | "get" | "contains");
     if (calls.calls.iter()).any(|call| call.fate == CallOutcome::Ok && is_read(&call.f)) {
@@ -108,19 +113,22 @@ pub(super) fn warning(calls: &Calls, object: Object) -> Option<&'static str> {
     let groups = by_key(calls, object).ok()?;
     let succeeded = groups.values().flatten().map(|(_, call)| call);
     let mut succeeded = succeeded
-        .filter(|call| call.fate == CallOutcome::Ok)
+        .filter(|call| call.fate == CallOutcome::Ok || call.f == "cas" && call.is_cas_mismatch())
         .peekable();
     if succeeded.peek().is_none() {
         return Some(NO_SUCCESS);
     }
-    let observes_nothing = succeeded.all(|call| match call.f.as_str() {
+    let is_blind = |call: &CallInput<'_>| match call.f.as_str() {
         "add" | "remove" if object == Object::Set => !call.result.is_boolean(),
         f => matches!(
             f,
             "write" | "put" | "append" | "add" | "inc" | "dec" | "enqueue" | "transfer"
         ),
-    });
-    observes_nothing.then_some("no read succeeded, so the effects of the updates were not checked")
+    };
+    // A history that only writes has asked for no more.
+    let has_reads = !groups.values().flatten().all(|(_, call)| is_blind(call));
+    (has_reads && succeeded.all(is_blind))
+        .then_some("no read succeeded, so the effects of the updates were not checked")
 }
 
 /// The initial state that the check assumed because `--initial` was not passed. `None` if it

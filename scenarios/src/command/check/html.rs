@@ -7,6 +7,7 @@ use zabsim_model::intake::verdict::Verdict;
 use zabsim_model::linear::NEVER;
 use zabsim_model::znode::{CheckedHistory, Conflict, Operation};
 use zabsim_reports::{Bar, HistoryPage, Tone, history_page};
+use zabsim_types::run;
 
 /// The number of nearby operations to add to a counterexample that has only a generic explanation.
 const CONTEXT_OPERATIONS: usize = 5;
@@ -14,12 +15,13 @@ const CONTEXT_OPERATIONS: usize = 5;
 const PREVIEW_OPERATIONS: usize = 60;
 
 /// Renders the report for a history of objects other than znodes. `input_summary` describes the
-/// history. `part_label` names the key or element with the violation.
+/// history. `part_label` names the key or element with the violation. An `objection` replaces the
+/// verdict of a linearizable history.
 pub(super) fn render_object_report(
     name: &str,
     input_summary: &str,
     calls: &Calls,
-    verdict: &Verdict,
+    (verdict, objection): (&Verdict, Option<(run::Verdict, &str)>),
     part_label: &str,
     hints: Vec<String>,
 ) -> String {
@@ -64,6 +66,10 @@ pub(super) fn render_object_report(
     };
     let bars: Vec<Bar> = selected.iter().map(bar).collect();
     let (tone, headline, reason) = match verdict {
+        _ if let Some((run::Verdict::Fail, text)) = objection => {
+            (Tone::Bad, "Lost elements".to_owned(), text)
+        }
+        _ if let Some((_, text)) = objection => (Tone::Doubt, "Undecided".to_owned(), text),
         Verdict::Legal { .. } => (
             Tone::Good,
             "Linearizable".to_owned(),
@@ -121,7 +127,7 @@ pub(super) fn render_znode_report(
     name: &str,
     input_summary: &str,
     result: &CheckedHistory,
-    warning: Option<&str>,
+    objection: Option<&str>,
 ) -> String {
     let conflict = result.conflict.as_ref();
     let bar = |operation: &Operation| {
@@ -159,6 +165,9 @@ pub(super) fn render_znode_report(
             describe_differences(conflict).unwrap_or_else(|| conflict.sentence.clone()),
         ),
         (None, Some(doubt)) => (Tone::Doubt, "Undecided".to_owned(), doubt.message.clone()),
+        (None, None) if let Some(text) = objection => {
+            (Tone::Doubt, "Undecided".to_owned(), text.to_owned())
+        }
         (None, None) => (
             Tone::Good,
             "Legal".to_owned(),
@@ -168,7 +177,6 @@ pub(super) fn render_znode_report(
     let remarks: Vec<String> = (conflict.iter())
         .filter(|conflict| !conflict.differences.is_empty())
         .map(|conflict| format!("According to the transaction log, {}.", conflict.sentence))
-        .chain(warning.map(str::to_owned))
         .collect();
     history_page(&HistoryPage {
         name,

@@ -83,24 +83,35 @@ pub(super) fn check(
         _ => None,
     };
     let is_legal = matches!(found, Verdict::Legal { .. });
-    let warning = is_legal
-        .then(|| hints::warning(&history.calls, history.object))
+    let doubt = is_legal
+        .then(|| hints::doubt(&history.calls, history.object))
         .flatten();
+    // A linearizable history can still have lost elements, or verify nothing.
+    let (verdict, objection) = match doubt {
+        _ if is_legal && !never_dequeued.is_empty() => (
+            run::Verdict::Fail,
+            Some(history.format_never_dequeued(&never_dequeued)),
+        ),
+        Some(doubt) => (run::Verdict::Undecided, Some(hints::undecided(doubt))),
+        None => (run_verdict(&found), None),
+    };
     let assumption = hints::assumption(&history.calls, history.object);
-    let warned = warning.map(|warning| format!("  warning: {warning}\n"));
-    let noted = (assumption.as_ref()).map(|assumption| format!("  note: {assumption}\n"));
-    let remarks: String = warned.into_iter().chain(noted).collect();
+    let note = (assumption.as_ref()).map_or(String::new(), |text| format!("  note: {text}\n"));
     let wall_ms = start.elapsed().as_secs_f64() * 1_000.0;
     if !arguments.json {
         output.print(&format!(
             "{} ({wall_ms:.1} ms)\n{}{}",
-            history.format_verdict(&found),
+            objection.as_ref().map_or_else(
+                || history.format_verdict(&found),
+                |text| format!("  {text}")
+            ),
             hint.as_ref()
                 .map_or(String::new(), |hint| format!("  hint: {hint}\n")),
-            history.format_never_dequeued(&never_dequeued) + &remarks
+            note
         ));
     }
     let mut json = history.as_json(&found, wall_ms);
+    json["verdict"] = verdict.word().into();
     if !never_dequeued.is_empty() {
         json["never_dequeued"] = never_dequeued
             .iter()
@@ -110,8 +121,8 @@ pub(super) fn check(
     if let Some(hint) = &hint {
         json["hint"] = hint.as_str().into();
     }
-    if let Some(warning) = warning {
-        json["warning"] = warning.into();
+    if let Some(doubt) = doubt {
+        json["warning"] = doubt.into();
     }
     if let Some(assumption) = &assumption {
         json["assumption"] = assumption.as_str().into();
@@ -131,16 +142,13 @@ pub(super) fn check(
             &history.name,
             &history.summary(),
             &history.calls,
-            &found,
+            (&found, objection.as_deref().map(|text| (verdict, text))),
             &history.part_label(part),
-            hint.into_iter()
-                .chain(warning.map(str::to_owned))
-                .chain(assumption)
-                .collect(),
+            hint.into_iter().chain(assumption).collect(),
         )
     });
     Ok(Checked {
-        verdict: run_verdict(&found),
+        verdict,
         json,
         page,
     })
@@ -227,6 +235,9 @@ fn read(inputs: Inputs, model: Option<Model>, output: &mut Output<'_>) -> Result
             .map_err(at(&files[file_index]))?;
     }
     pairs.finish(&mut calls).map_err(at(&name))?;
+    if model.is_none_or(|model| model.object() == Object::MultiRegister) {
+        calls.name_transactions();
+    }
     if calls.calls.is_empty()
         && let Some((line, process)) = &calls.first_stranger
     {

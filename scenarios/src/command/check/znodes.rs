@@ -65,29 +65,28 @@ pub(super) fn check(
             HistoryKind::Ok { .. } | HistoryKind::Fail { .. } | HistoryKind::Claim(_)
         )
     });
-    let warning = (result.is_legal() && !has_success).then_some(hints::NO_SUCCESS);
-    let warned = warning.map_or(String::new(), |warning| format!("  warning: {warning}\n"));
+    let doubt = (result.is_legal() && !has_success).then_some(hints::NO_SUCCESS);
+    let objection = doubt.map(hints::undecided);
+    let verdict = doubt.map_or(result.verdict(), |_| zabsim_types::run::Verdict::Undecided);
     let mut json = result_as_json(&file, &result, wall_ms);
-    if let Some(warning) = warning {
-        json["warning"] = warning.into();
+    if let Some(doubt) = doubt {
+        (json["verdict"], json["warning"]) = (verdict.word().into(), doubt.into());
     }
     if !arguments.json {
-        output.print(&format!(
-            "  {} ({wall_ms:.1} ms)\n{warned}",
-            format_verdict(&result)
-        ));
+        let text = objection.clone().unwrap_or_else(|| format_verdict(&result));
+        output.print(&format!("  {text} ({wall_ms:.1} ms)\n"));
     }
     let page = (arguments.html.as_ref()).map(|_| {
         html::render_znode_report(
             &name,
             &format_summary(&name, &result.understood),
             &result,
-            warning,
+            objection.as_deref(),
         )
     });
     Ok(Checked {
         page,
-        verdict: result.verdict(),
+        verdict,
         json,
     })
 }

@@ -51,8 +51,6 @@ pub(super) fn scenario(name: &str, program: &str, seen: &Observations<'_>) -> St
     text += &format!(
         "# `zabsim list format` describes every key.\n\n\
          name = \"{name}\"\n\
-         # Fail if the runs test nothing, or if a restart hides an unexplained failure.\n\
-         strict = true\n\
          # How long faults are injected. Programs then get 30 s to recover.\n\
          duration = \"{DURATION}\"\n\
          # The wall clock starts here in every run. Certificates must be valid then.\n\

@@ -14,7 +14,7 @@ use zabsim_driver::outputs::{self, Kind};
 use zabsim_reports::{CampaignPage, campaign_page_with};
 use zabsim_store::read_bounded;
 use zabsim_support::require_contained;
-use zabsim_types::campaign::Summary;
+use zabsim_types::summary::Summary;
 use zabsim_types::{Error, error};
 
 /// The maximum number of earlier campaigns in the trend.

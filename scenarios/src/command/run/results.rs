@@ -48,7 +48,8 @@ pub(super) fn report_skipped(skip: &Skip, output: &mut Output<'_>) -> u8 {
     Verdict::Undecided.exit_code()
 }
 
-/// Prints what every run left untested. Returns the exit code, which is 1 for an error.
+/// Prints what every run left untested. Returns the exit code, which is that of an undecided
+/// run if there is an error.
 /// If `has_text_report` is set, the warnings continue that report on stdout.
 pub(super) fn report_conclusion(
     conclusion: &Conclusion,
@@ -64,5 +65,8 @@ pub(super) fn report_conclusion(
     for error in &conclusion.errors {
         output.error(&**error);
     }
-    u8::from(!conclusion.errors.is_empty())
+    match conclusion.errors.is_empty() {
+        true => 0,
+        false => Verdict::Undecided.exit_code(),
+    }
 }

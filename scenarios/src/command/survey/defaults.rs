@@ -21,7 +21,10 @@ fn has_faults(scenario: &Scenario) -> bool {
 
 fn lacks_restart(program: &ProgramSpec, scenario: &Scenario) -> bool {
     let is_container = program.host.layers.has_image() && may_be_service(program);
-    has_faults(scenario) && !scenario.strict && program.restart_us.is_none() && is_container
+    has_faults(scenario)
+        && scenario.strict != Some(true)
+        && program.restart_us.is_none()
+        && is_container
 }
 
 /// Whether the program could be a one-time setup, if it finishes.

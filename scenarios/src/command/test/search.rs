@@ -76,9 +76,7 @@ pub(super) fn run(
         summary.runs,
         out.display()
     ));
-    if let Some(warning) = &ended.abandoned {
-        send(Message::warning(warning.clone()));
-    }
+
     // These are not warning events, because many repeat those of the test's own seeds.
     for remark in &ended.remarks {
         result.summary.push(&report_line(remark));

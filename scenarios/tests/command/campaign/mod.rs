@@ -21,7 +21,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use zabsim_simulator::{Stream, seed_text};
-use zabsim_types::campaign::Summary;
+use zabsim_types::summary::Summary;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_zabsim");
 

@@ -186,27 +186,12 @@ fn the_default_memory_limit_has_room_for_the_other_limits() {
 }
 
 #[test]
-fn a_run_that_outlasts_the_time_limit_is_abandoned_and_named() {
+fn a_run_that_outlasts_the_time_limit_gets_a_verdict() {
     let test_dir = TestDir::new();
-    let campaign = "campaign small.toml --seeds 1..2 --jobs 2 --out night --watchdog 5m";
-    let output = test_dir.assert_exit(0, &format!("{campaign} --for 2s --plant spin@1"));
-    test_dir.assert_exit(0, "merge night --require-complete --out merged");
-    let merged = fs::read_to_string(test_dir.path("merged/summary.txt")).expect("a summary");
-    for text in [stderr(&output), merged] {
-        let warning = "abandoned 1 run at the time limit, and only --resume repeats it:\n  \
-                       zabsim run small.toml --seed 1 ";
-        assert!(text.contains(warning), "{text}");
-    }
-    assert_eq!(test_dir.seeds("night"), [seed_text(2)]);
-    test_dir.assert_exit(0, "campaign --resume --out night --for 1h");
-    assert_eq!(test_dir.summary("night").runs, 2);
-}
-
-#[test]
-fn the_only_run_of_a_scenario_is_not_abandoned() {
-    let test_dir = TestDir::new();
-    let campaign = "campaign small.toml --for 1ms --jobs 1 --no-shrink --out night";
+    let campaign = "campaign small.toml --seeds 1..2 --for 2s --jobs 2 --no-shrink --out night";
     let output = test_dir.assert_exit(6, &format!("{campaign} --plant spin@1 --watchdog 7s"));
     assert_eq!(stderr(&output).matches("past the time limit").count(), 1);
     assert_eq!(test_dir.summary("night").verdicts["hung"], 1);
+    let junit = fs::read_to_string(test_dir.path("night/junit.xml")).expect("a JUnit file");
+    assert!(junit.contains("hung"), "{junit}");
 }

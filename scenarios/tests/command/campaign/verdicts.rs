@@ -420,28 +420,28 @@ fn the_last_error_lines_are_shown_with_the_verdict() {
 }
 
 #[test]
-fn an_unissued_operation_only_warns_with_one_seed_but_fails_with_several() {
+fn an_unissued_operation_only_warns_with_one_seed_but_is_undecided_with_several() {
     let test_dir = dir_with_case("op-of-a-dead-client");
     let warning = "1, { create = \"/config\" }) was never issued";
     for (code, command) in [
         (0, "run case.toml"),
         (0, "run case.toml --seeds 1..1"),
-        (1, "run case.toml --seeds 1..3"),
-        (1, "campaign case.toml --seeds 1..3 --out night"),
-        (1, "campaign --resume --out night"),
+        (6, "run case.toml --seeds 1..3"),
+        (6, "campaign case.toml --seeds 1..3 --out night"),
+        (6, "campaign --resume --out night"),
     ] {
         let text = printed(&test_dir.assert_exit(code, command));
         assert!(text.contains(warning), "{command}: {text}");
     }
     let junit = fs::read_to_string(test_dir.path("night/junit.xml")).expect("the output exists");
-    assert!(junit.contains("failures=\"1\""), "{junit}");
-    // An operation that is never issued causes a failure only if there are several runs. Each shard
-    // has one run, so the shards pass and only the merged result fails.
+    assert!(junit.contains("was never issued"), "{junit}");
+    // An operation that is never issued counts only if there are several runs. Each shard
+    // has one run, so the shards pass and only the merged result is undecided.
     for shard in [1, 2] {
         let command = format!("campaign case.toml --seeds 1..2 --shard {shard}/2 --out {shard}");
         test_dir.assert_exit(0, &command);
     }
-    test_dir.assert_exit(1, "merge 1 2");
+    test_dir.assert_exit(6, "merge 1 2");
     test_dir.assert_exit(0, "report night --format sqlite");
 }
 
@@ -571,14 +571,14 @@ fn each_program_must_hold_its_own_claim() {
     let leader = program("first", "echo lead; sleep 1");
     for (code, copies, script) in [
         (0, 1, "echo lead; sleep 1"),
-        (1, 1, "echo LEAD; sleep 1"),
+        (6, 1, "echo LEAD; sleep 1"),
         // Like buffered output, this line arrives only when the program exits.
-        (1, 2, "printf lead; sleep 1"),
+        (6, 2, "printf lead; sleep 1"),
     ] {
         let second = program("second", script);
         let scenario = format!("name = 'x'\nduration = '2s'\n{leader}{second}copies = {copies}");
         fs::write(test_dir.path("case.toml"), scenario).expect("the file is writable");
         let text = printed(&test_dir.assert_exit(code, "run case.toml --seeds 1..2"));
-        assert_eq!(text.contains("no claim was held"), code == 1, "{text}");
+        assert_eq!(text.contains("no claim was held"), code == 6, "{text}");
     }
 }

@@ -16,6 +16,7 @@ mod date;
 pub mod lines;
 pub mod mask;
 mod outline;
+mod warning_kind;
 
 mod deployment;
 pub mod fields;
@@ -46,8 +47,8 @@ pub(crate) use hints::is_hint;
 pub use hints::{HINTS, Hint, HintLevel, SuspectedLeak, reference};
 pub use host_target::HostTarget;
 pub use inference::{
-    AcceptedLoss, Continuation, CopyShare, Departure, DepartureKind, ExceptionalRole, Inference,
-    InferredProperty, Loss, Omission, Signal,
+    AcceptedLoss, Blocker, Continuation, CopyShare, Departure, DepartureKind, ExceptionalRole,
+    Inference, InferredProperty, Loss, Omission, Signal,
 };
 pub use outline::ProgramOutline;
 pub use process::{
@@ -57,6 +58,7 @@ pub use process::{
 pub use relocation::Relocation;
 pub use service::{KubernetesService, ServicePort};
 pub use settings::{Ensemble, Environment};
+pub use warning_kind::WarningKind;
 pub use zabsim_types::machine::{FileSystem, Unsynced};
 pub use zabsim_types::seed_cycles::SEEDS_PER_COLD_RUN;
 

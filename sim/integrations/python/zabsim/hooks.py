@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import builtins
 import functools
 import os
 import sys
@@ -64,6 +65,9 @@ def on_import(name: str, hook: Callable[[Any], None]) -> None:
 
 
 def is_assertion(error: object) -> bool:
+    """Return whether `error` is a failed assertion, or an exception group that contains one."""
+    if isinstance(error, getattr(builtins, "BaseExceptionGroup", ())):
+        return any(map(is_assertion, getattr(error, "exceptions", ())))
     # `pytest.fail` and `pytest.raises` raise an exception that is not an AssertionError.
     pytest = sys.modules.get("pytest")
     return isinstance(error, (AssertionError, pytest.fail.Exception) if pytest else AssertionError)

@@ -1,8 +1,9 @@
 """Fails a host for exceptions and exits that would not reach the test function's caller.
 
 Client libraries catch and log the exceptions of callbacks, and `multiprocessing` prints those of
-child processes. Such an exception fails the test only if it is a failed assertion, because a test
-may raise other exceptions on purpose. `stored_failures` covers futures, tasks and pools.
+child processes. Such an exception fails the test only if it is a failed assertion or a callback's
+programming error, because a test may raise other exceptions on purpose. `stored_failures` covers
+futures, tasks and pools.
 """
 
 from __future__ import annotations
@@ -20,6 +21,9 @@ from . import output, stored_failures, tracer
 from .hooks import before, describe, is_assertion, on_import
 from .output import WARNING, exit_process, fail, fail_with, report_once
 
+# No test raises these on purpose.
+MISTAKES = (NameError, AttributeError, TypeError)
+
 EXITED = (
     "error: the host exited before its function returned\n"
     "hint: return from the function, or catch SystemExit as in pytest.raises(SystemExit)"
@@ -35,7 +39,7 @@ def _watch_logging(test_file: str) -> None:
         files = [frame.f_code.co_filename for frame, _ in frames]
         if error is None or not files or files[0] == test_file:
             return
-        if is_assertion(error):
+        if is_assertion(error) or (test_file in files and isinstance(error, MISTAKES)):
             fail(error)
         if test_file in files:
             text = describe(error, test_file)

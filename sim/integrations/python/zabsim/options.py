@@ -26,5 +26,5 @@ class Simulation(NamedTuple):
     environment: Mapping[str, str]
     scenario: str
     held_within: Mapping[str, str]
-    strict: bool
+    strict: bool | None
     ignore_fixtures: Collection[str]

@@ -113,7 +113,7 @@ def render(
         f"name = {_string(name)}",
         f"servers = {simulation.servers}",
         f"duration = {_string(str(simulation.duration))}",
-        *(["strict = true"] if simulation.strict else []),
+        *([] if simulation.strict is None else [f"strict = {str(simulation.strict).lower()}"]),
         simulation.scenario,
         *(["[warm_up]", f'duration = "{warm_up.DURATION_MS}ms"'] if has_warm_up else []),
         "[random]",

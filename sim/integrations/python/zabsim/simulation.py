@@ -48,7 +48,7 @@ def simulate(
     scenario: str = ...,
     program: str | Mapping[Any, str] = ...,
     held_within: Mapping[str, str] | None = ...,
-    strict: bool = ...,
+    strict: bool | None = ...,
     ignore_fixtures: Collection[str] = ...,
 ) -> Callable[[Callable[..., object]], Callable[..., None]]: ...
 
@@ -68,7 +68,7 @@ def simulate(
     scenario: str = "",
     program: str | Mapping[Any, str] = "",
     held_within: Mapping[str, str] | None = None,
-    strict: bool = False,
+    strict: bool | None = None,
     ignore_fixtures: Collection[str] = (),
 ) -> Any:
     """Run a pytest test inside the simulation, once for each seed.
@@ -90,8 +90,8 @@ def simulate(
             mapping has the keys for single roles: "host", or a function of `hosts`.
         held_within: For a claim's name, the time after the faults end within which a host must
             hold it, as in {"leader": "30s"}.
-        strict: Whether to fail, instead of warning, if the hosts never connect, check nothing or
-            meet no fault, or if a restart hides a failure that no fault explains.
+        strict: With False, only warn if the hosts cannot connect, check nothing or meet no fault,
+            or if a restart hides a failure. With True, the hosts must also try to connect.
         ignore_fixtures: Autouse fixtures that the test does not need. They run only in pytest.
     """
     if test is not None and not callable(test):

@@ -12,38 +12,48 @@ use zabsim_simulator::{
 use zabsim_types::{Error, error};
 
 /// The programs of a test, of which there is at least one.
-pub(super) struct Attachment(pub(super) Vec<ProgramSpec>);
+pub(super) struct Attachment {
+    pub(super) programs: Vec<ProgramSpec>,
+    /// Whether the test has called `strict`.
+    pub(super) is_explicitly_strict: bool,
+}
 
 impl Attachment {
     /// Returns the parts of the test that determine its goals, and what `run` did.
     fn examine(&self, run: ProgramsRun<'_>) -> (TestSetup<'_>, Option<Activity>) {
         let setup = TestSetup {
-            programs: &self.0,
+            programs: &self.programs,
             has_built_in_clients: false,
             has_servers: run.plan.ensemble.servers() > 0,
             is_calm: run.is_calm,
+            asks_for_faults: self.is_explicitly_strict
+                || !run.is_calm
+                    && (run.outcome.inputs.iter().any(|inputs| inputs.aims_faults())
+                        || !run.plan.faults.is_empty()),
+            asks_for_connection: self.is_explicitly_strict,
             has_requirements: run.has_requirements,
         };
         let RunOutcome {
             report,
             history,
             inputs,
+            captured,
             ..
         } = run.outcome;
         (
             setup,
-            setup.activity(run.plan, (report, history), inputs.as_ref()),
+            setup.activity(run.plan, (report, history), inputs.as_ref(), captured),
         )
     }
 }
 
 impl TestPrograms for Attachment {
     fn outlines(&self) -> Vec<ProgramOutline> {
-        ProgramSpec::outlines(&self.0)
+        ProgramSpec::outlines(&self.programs)
     }
 
     fn validate_fault(&self, fault: &Fault) -> Result<(), Error> {
-        validate_fault_hosts(fault, &self.0).map_err(|error| error!("{error}"))
+        validate_fault_hosts(fault, &self.programs).map_err(|error| error!("{error}"))
     }
 
     fn assess(&self, run: ProgramsRun<'_>, result: &mut RunResult) {
@@ -57,7 +67,7 @@ impl TestPrograms for Attachment {
         let goals = [setup.declared_goals(), setup.implied_goals()].concat();
         let missed = missed_goals(goals.iter(), (report, history), activity.as_ref());
         let gaps = missed.iter().map(|goal| goal.gap.clone()).collect();
-        result.warnings = warnings_of_programs(&self.0, report, history, inputs.as_ref());
+        result.warnings = warnings_of_programs(&self.programs, report, history, inputs.as_ref());
         result.account = Account::of_run(report, activity.as_ref(), gaps)
             .with_coverage(&run.outcome.captured.fault_coverage);
     }
@@ -76,7 +86,7 @@ impl TestPrograms for Attachment {
     }
 
     fn describe(&self) -> Result<Value, Error> {
-        let mut programs = self.0.clone();
+        let mut programs = self.programs.clone();
         let commands = resolve_commands(&programs, None).map_err(|error| error.to_string())?;
         pin_commands(&commands, &mut programs, None);
         Ok(Value::from_iter(programs.iter().map(|program| {

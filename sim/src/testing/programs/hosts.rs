@@ -67,7 +67,6 @@ impl Programs {
     ///     .start("worker", 2, ["target/debug/worker", "{servers}"])
     ///     .restart(std::time::Duration::from_secs(1))
     ///     .deliberate_exit(Some(1), Some("session expired"))
-    ///     .strict()
     ///     .run();
     /// ```
     ///

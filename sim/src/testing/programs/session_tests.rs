@@ -161,6 +161,8 @@ fn a_programs_claim_has_a_grace_period() {
             .start("old", 1, ["sh", "-c", "echo in; sleep 4"])
             .claims("lock", "in", "out")
             .grace(grace)
+            // The claims overlap in a run without the pause.
+            .lenient()
             .start("new", 1, ["sh", "-c", "sleep 2; echo in; sleep 3"])
             .claims("lock", "in", "out")
             .script("fault = [{ at = '1s', do = { pause = 'old' }, for = '2s' }]");

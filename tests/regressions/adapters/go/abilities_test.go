@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	pause  = "[[fault]]\nat = '1s'\ndo = { client_pause = 'host-1' }\nfor = '2s'"
+	pause  = "strict = false\n[[fault]]\nat = '1s'\ndo = { client_pause = 'host-1' }\nfor = '2s'"
 	expect = "expect = [{ prints = '^published' }]"
 )
 

@@ -9,7 +9,7 @@ import zabsim.ZabsimTest.Role;
 /** Tests of claim options, roles and regressions. */
 class Abilities {
     static final String PAUSE =
-        "[[fault]]\nat = '1s'\ndo = { client_pause = 'host-1' }\nfor = '2s'";
+        "strict = false\n[[fault]]\nat = '1s'\ndo = { client_pause = 'host-1' }\nfor = '2s'";
     static final String EXPECT = "expect = [{ prints = '^published' }]";
 
     /** The first host releases its claim one second after its pause. */

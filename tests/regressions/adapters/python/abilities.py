@@ -6,7 +6,8 @@ import time
 import zabsim
 
 quick = functools.partial(zabsim.simulate, servers=0, seeds=1, faults="calm", duration="5s")
-PAUSE = "[[fault]]\nat = '1s'\ndo = { client_pause = 'host-1' }\nfor = '2s'"
+# Without the pause the claims overlap, so the control run must not count.
+PAUSE = "strict = false\n[[fault]]\nat = '1s'\ndo = { client_pause = 'host-1' }\nfor = '2s'"
 EXPECT = "expect = [{ prints = '^published' }]"
 
 

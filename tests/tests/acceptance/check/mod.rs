@@ -6,6 +6,7 @@
 //! checked as, such as a register or a queue.
 
 mod csv;
+mod evidence;
 mod forms;
 mod keys;
 mod locks;
@@ -610,9 +611,8 @@ fn client_ids_must_be_non_negative_integers() {
     assert_output(&check(history("\"0\""), &[]), 0, &["1 operation: 1 ok"]);
     for name in ["\"alice\"", "-1"] {
         let named = history(name);
-        let expected_error = format!(
-            "no client operations found (JSON, 2 other entries); the process on line 1 is {name}\nhint: identify clients by non-negative integers"
-        );
+        let expected_error =
+            format!("history:1: the process {name} of an operation is not a client");
         assert_rejected(named, &[&expected_error]);
     }
 }
@@ -620,10 +620,10 @@ fn client_ids_must_be_non_negative_integers() {
 /// A history without client operations is valid. Jepsen accepts such histories, and some of its
 /// sample histories have no client operations.
 #[test]
-fn a_history_with_only_nemesis_entries_passes() {
+fn a_history_with_only_nemesis_entries_is_undecided() {
     let nemesis_entry = "{:process :nemesis, :type :info, :f :start, :value nil}\n";
     let ran = check(nemesis_entry, &[]);
-    assert_output(&ran, 0, &["there are no client operations", "0 operations"]);
+    assert_output(&ran, 6, &["there are no client operations", "0 operations"]);
 }
 
 #[test]
@@ -658,7 +658,7 @@ proptest! {
         }
         bytes.truncate(end.index(bytes.len()) + 1);
         let ran = check(bytes, &[]);
-        prop_assert!([0, 1, 2].contains(&ran.code), "{ran:?}");
+        prop_assert!([0, 1, 2, 6].contains(&ran.code), "{ran:?}");
         prop_assert!(!ran.err.contains("panicked"), "{}", ran.err);
     }
 }

@@ -378,7 +378,7 @@ fn transactions_need_no_operation_name() {
 }
 
 #[test]
-fn a_history_that_verifies_nothing_has_a_warning() {
+fn a_history_that_verifies_nothing_is_undecided() {
     let no_success = "no operation succeeded";
     let znodes = "{\"type\":\"meta\",\"nodes\":1,\"time_ns\":1}\n{\"type\":\"meta\",\"event\":\"end\",\"time_ns\":5}\n";
     for (text, warning) in [
@@ -393,8 +393,8 @@ fn a_history_that_verifies_nothing_has_a_warning() {
             "no read succeeded",
         ),
     ] {
-        assert_output(&check(&text, &[]), 0, &[&format!("  warning: {warning}")]);
-        assert_output(&check(&text, &["--json"]), 0, &["\"warning\":", warning]);
+        assert_output(&check(&text, &[]), 6, &[&format!("  UNDECIDED: {warning}")]);
+        assert_output(&check(&text, &["--json"]), 6, &["\"undecided\"", warning]);
     }
     for text in [
         edn(&["read | nil | ok | nil"]),

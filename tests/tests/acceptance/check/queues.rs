@@ -97,8 +97,8 @@ fn a_drain_dequeues_its_listed_elements() {
         0,
         &["checked as a FIFO queue"],
     );
-    assert_output(&check_after_enqueues(&drained("[1]")), 0, &[]);
-    assert_output(&check_after_enqueues(&drained("[]")), 0, &[]);
+    assert_output(&check_after_enqueues(&drained("[1]")), 1, &["LOST"]);
+    assert_output(&check_after_enqueues(&drained("[]")), 1, &["LOST"]);
     assert_output(
         &check_after_enqueues(&drained("[2, 1]")),
         1,
@@ -171,11 +171,12 @@ fn elements_left_by_a_drain_are_noted() {
     };
     let note = |steps: &[[Entry<'static>; 2]]| {
         let ran = run(steps, &[]);
-        assert_output(&ran, 0, &["linearizable: an order"]);
-        ran.out.lines().find_map(|line| {
-            let note = line.strip_prefix("  note: ")?;
-            Some(note.to_owned())
-        })
+        let loss = ran
+            .out
+            .lines()
+            .find_map(|line| line.strip_prefix("  LOST: "));
+        assert_eq!(ran.code, u8::from(loss.is_some()), "{}", ran.out);
+        loss.map(|loss| loss.rsplit_once(" (").expect("a time").0.to_owned())
     };
     let enqueues = [enqueue("1"), enqueue("2"), enqueue("3")];
     let after_enqueues = |rest: &[[Entry<'static>; 2]]| [&enqueues[..], rest].concat();
@@ -183,8 +184,7 @@ fn elements_left_by_a_drain_are_noted() {
     assert_eq!(
         note(&after_enqueues(&[drained("[1]")])).as_deref(),
         Some(
-            "2 acknowledged elements were never dequeued (2, 3), although [process 1: drain → [1] (line 7)] was invoked after them and \
-             completed. This is data loss if the drain emptied the queue"
+            "2 acknowledged elements were never dequeued (2, 3), although [process 1: drain → [1] (line 7)] was invoked later and completed"
         )
     );
     let empty_drain_note =
@@ -217,17 +217,13 @@ fn elements_left_by_a_drain_are_noted() {
         None
     );
     // A dequeue of unknown outcome may have taken the element.
-    let uncertain_note = note(&after_enqueues(&[
-        dequeue("info", "null"),
-        drained("[1, 2]"),
-    ]));
-    let uncertain_note = uncertain_note.expect("a note reports the missing element 3");
+    let explained = [dequeue("info", "null"), drained("[1, 2]")];
+    assert_eq!(note(&after_enqueues(&explained)), None);
+    let unexplained = note(&after_enqueues(&[dequeue("info", "null"), drained("[1]")]));
     assert!(
-        uncertain_note.starts_with("1 acknowledged element was never dequeued (3), ")
-            && uncertain_note.ends_with(
-                "queue and no dequeue or drain with an unknown outcome (1 in total) removed it"
-            ),
-        "{uncertain_note}"
+        unexplained
+            .expect("one element is lost")
+            .ends_with("can explain only 1")
     );
     // An element that is enqueued twice and dequeued once counts as one missing element. Without a
     // completed drain there is no note.
@@ -235,7 +231,7 @@ fn elements_left_by_a_drain_are_noted() {
         note(&[enqueue("5"), enqueue("5"), drained("[5]")]).expect("a note reports one element");
     assert!(twice.starts_with("1 acknowledged element was"), "{twice}");
     let crashed = [(1, "invoke", "drain", "null"), (1, "info", "drain", "null")];
-    assert_eq!(note(&after_enqueues(&[crashed])), None);
+    assert_eq!(note(&after_enqueues(&[dequeue("ok", "1"), crashed])), None);
     assert_eq!(note(&after_enqueues(&[dequeue("ok", "1")])), None);
 
     let json = run(&after_enqueues(&[drained("[1]")]), &["--json"]);
@@ -257,8 +253,8 @@ fn elements_left_by_a_drain_are_noted() {
     let ran = check(keyed, &[]);
     assert_output(
         &ran,
-        0,
-        &["  note (key \"b\"): 1 acknowledged element was never dequeued (2), "],
+        1,
+        &["  LOST (key \"b\"): 1 acknowledged element was never dequeued (2), "],
     );
-    assert_eq!(ran.out.matches("  note").count(), 1, "{}", ran.out);
+    assert_eq!(ran.out.matches("  LOST").count(), 1, "{}", ran.out);
 }

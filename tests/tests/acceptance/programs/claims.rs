@@ -63,14 +63,14 @@ fn the_claim_of_a_program_without_a_session_follows_its_output() {
 #[test]
 fn seeds_in_which_a_pattern_never_matches_do_not_pass() {
     let temp = tempfile::tempdir().expect("a temporary directory");
-    for (from, code) in [("lead", 0), ("leed", 1)] {
+    for (from, code) in [("lead", 0), ("leed", 6)] {
         let programs = format!(
             "[[program]]\nname = 'leader'\nrun = ['echo', 'I lead']\nclaims = {{ what = 'office', from = '{from}' }}\n"
         );
         let ran = run(temp.path(), &programs, &["--seeds", "1..2"]);
         assert_eq!(
             (ran.code, ran.err.contains("was not checked")),
-            (code, code == 1),
+            (code, code == 6),
             "{ran:?}"
         );
     }

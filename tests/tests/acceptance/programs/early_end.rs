@@ -53,7 +53,12 @@ fn a_certain_failure_ends_the_run_and_blames_no_bystander() {
 fn a_run_that_may_meet_its_expectations_is_complete() {
     let recovers = "echo >>starts; [ $(wc -l <starts) -gt 6 ] && sleep 99";
     for (top, keys, script, code) in [
-        ("", "kind = 'service'\nrestart = '1s'", recovers, 0),
+        (
+            "strict = false",
+            "kind = 'service'\nrestart = '1s'",
+            recovers,
+            0,
+        ),
         (
             "",
             CLAIMS,
@@ -99,7 +104,11 @@ fn a_failed_property_ends_the_faults_unless_another_may_have_failed_first() {
         "echo '{}' >>$ANTITHESIS_SDK_LOCAL_OUTPUT",
         record.replace('\n', "")
     );
-    let slow = shell("slow", "restart = '30s'", "[ -e tried ] || ! touch tried");
+    let slow = shell(
+        "slow",
+        "restart = '30s'\ndeliberate_exits = [{ code = 1 }]",
+        "[ -e tried ] || ! touch tried",
+    );
     for (script, every, check, ends_early) in [
         ("echo bad", "", "never-prints:app", true),
         (&assertion, "", "assertions", true),

@@ -119,7 +119,7 @@ fn a_job_that_fails_under_faults_is_not_retried() {
 }
 
 #[test]
-fn a_correct_program_passes_its_strict_scenario_with_few_seeds() {
+fn a_correct_program_passes_its_scenario_with_few_seeds() {
     let temp = tempfile::tempdir().expect("a temporary directory");
     let file = temp.path().join("starter.toml");
     let wait = "until : <>/dev/tcp/s1/2181; do sleep 1; done; : {servers}";
@@ -134,8 +134,6 @@ fn a_correct_program_passes_its_strict_scenario_with_few_seeds() {
         let out = ["init", "--force", "--out", path_str(&file)];
         let init = zabsim([&out[..], &["--", "bash", "-c", &script]].concat());
         assert_eq!(init.code, 0, "{init:?}");
-        let starter = fs::read_to_string(&file).expect("init wrote the scenario");
-        assert!(starter.contains("\nstrict = true\n"), "{starter}");
         for seeds in ["1..2", "3..4"] {
             let ran = zabsim(["run", path_str(&file), "--seeds", seeds]);
             assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{script}: {ran:?}");

@@ -43,6 +43,9 @@ use std::path::Path;
 use std::process::Command;
 use zabsim_tests::{Ran, zabsim};
 
+/// Begins a scenario whose program exits or misbehaves only to probe the simulator.
+const LENIENT: &str = "strict = false\n";
+
 /// Converts a path to a command-line argument.
 fn path_str(path: &Path) -> &str {
     path.to_str().expect("a UTF-8 path")
@@ -186,7 +189,7 @@ fn a_supervisor_does_not_hide_a_program_that_never_works() {
         (recovers, "1s", 0),
     ] {
         let programs = format!(
-            "[[program]]\nname = 'worker'\nrun = ['sh', '-c', '{script}']\nrestart = '{restart}'\n"
+            "strict = false\n[[program]]\nname = 'worker'\nrun = ['sh', '-c', '{script}']\nrestart = '{restart}'\n"
         );
         let ran = run(temp.path(), &programs, &["--json"]);
         let is_printed = ran.out.contains("it never connected to a server");
@@ -484,7 +487,7 @@ fn faults_affect_programs() {
 #[test]
 fn a_supervisor_restarts_a_failed_program() {
     let temp = tempfile::tempdir().expect("a temporary directory");
-    let programs = "[[program]]\nname = \"worker\"\nrun = [\"sh\", \"-c\", \"sleep 1; echo >> starts; test $(wc -l < starts) = 3\"]\nrestart = \"2s\"\n";
+    let programs = "[[program]]\nname = \"worker\"\nrun = [\"sh\", \"-c\", \"sleep 1; echo >> starts; test $(wc -l < starts) = 3\"]\nrestart = \"2s\"\ndeliberate_exits = [{ code = 1 }]\n";
     let ran = run(temp.path(), programs, &["-v"]);
     assert_eq!(ran.code, 0, "{}", ran.out);
     let restart_message = "failed with exit code 1 and will restart";

@@ -35,7 +35,9 @@ fn a_claim_that_never_finds_a_holder_again_fails_unless_that_is_turned_off() {
     let message = payload.downcast_ref::<String>().expect("a panic message");
     assert!(message.contains("lost-holder:job"), "{message}");
 
-    let test = test().inferred("lost-holder:job", HintLevel::Off);
+    let test = test()
+        .inferred("lost-holder:job", HintLevel::Off)
+        .inferred("stalled-output", HintLevel::Off);
     test.run();
 }
 

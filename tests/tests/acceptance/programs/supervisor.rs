@@ -3,6 +3,7 @@
 //! `zabsim run` exits with 0 for a pass, 1 for a violation, 2 for invalid input, 3 for a stuck run,
 //! 5 if a program failed, and 6 if the result is undecided.
 
+use super::LENIENT;
 use super::cluster::{Outcome, fault, python, shell};
 use super::run;
 use std::collections::BTreeSet;
@@ -307,7 +308,7 @@ fn a_service_may_be_restarting_at_the_end_but_not_in_a_crash_loop() {
         ("100ms", ": </dev/tcp/s1/2181; sleep 7; false", 5),
     ] {
         let keys = format!("kind = 'service'\nrestart = '{delay}'\nrestart_on = 'always'");
-        let outcome = Outcome::of(&shell("node", &keys, script));
+        let outcome = Outcome::of(&format!("{LENIENT}{}", shell("node", &keys, script)));
         assert_eq!(outcome.code, code, "{}", outcome.stdout);
     }
 }
@@ -319,7 +320,9 @@ fn faults_that_must_wait_are_not_dropped_silently() {
         "restart = '3s'",
         "[ -e f ] || { : >f; exit 1; }; sync f || echo failed",
     );
-    let outcome = Outcome::passing(&(node + &fault("2s", "fsync_error = 'node'", None)));
+    let outcome = Outcome::passing(
+        &(LENIENT.to_owned() + &node + &fault("2s", "fsync_error = 'node'", None)),
+    );
     assert_eq!(outcome.printed("node"), "failed");
 
     let node = shell(
@@ -327,7 +330,9 @@ fn faults_that_must_wait_are_not_dropped_silently() {
         "copies = 2\nready = { line = 'up' }",
         "sleep 5; echo up; sleep 99",
     );
-    let stdout = Outcome::passing(&(node + &fault("9s", "restart = 'node'", None))).stdout;
+    let stdout =
+        Outcome::passing(&(LENIENT.to_owned() + &node + &fault("9s", "restart = 'node'", None)))
+            .stdout;
     assert!(stdout.contains("node-2: not restarted"), "{stdout}");
 }
 

@@ -1,5 +1,6 @@
 //! TCP between hosts behaves as it does on Linux.
 
+use super::LENIENT;
 use super::cluster::{Outcome, fault, python};
 use super::{path_str, run};
 use std::collections::BTreeSet;
@@ -64,7 +65,9 @@ while True: c = s.accept()",
     );
     let kill = fault("1s", "crash = 'server', unsynced = 'kept'", Some("1s"));
     let reboot = fault("4s", "crash = 'server', unsynced = 'lost'", Some("1s"));
-    let outcome = Outcome::passing(&format!("servers = 0\n{server}{client}{kill}{reboot}"));
+    let outcome = Outcome::passing(&format!(
+        "{LENIENT}servers = 0\n{server}{client}{kill}{reboot}"
+    ));
     assert_eq!(outcome.printed("server"), "80|Address already in use|81|80");
 }
 
@@ -151,7 +154,7 @@ attempt(lambda: c.recv(1))",
         ),
     ] {
         let later = fault("1s", action, Some(duration));
-        let outcome = Outcome::passing(&format!("{caller}{pause}{later}"));
+        let outcome = Outcome::passing(&format!("{LENIENT}{caller}{pause}{later}"));
         assert_eq!(outcome.printed("caller"), format!("up|rw 0|{expected}"));
     }
 }

@@ -350,7 +350,7 @@ fn a_preemption_does_not_count_toward_a_grace_period() {
         ]
         .concat()
     };
-    let outcome = Outcome::passing(&scenario("0.05"));
+    let outcome = Outcome::passing(&(super::LENIENT.to_owned() + &scenario("0.05")));
     assert!(
         outcome.stdout.contains("is preempted for 80 ms"),
         "{}",

@@ -1,6 +1,6 @@
 //! Tests the warnings and errors about what a set of runs left untested, and the `strict` setting.
 
-use super::run;
+use super::{LENIENT, run};
 use crate::run_page::READY;
 use std::time::Duration;
 use zabsim_tests::browser::Browser;
@@ -33,34 +33,25 @@ fn run_set(scenario: &str) -> Ran {
 }
 
 #[test]
-fn each_weakness_is_a_warning_and_with_strict_an_error() {
+fn a_weakness_is_an_error_if_the_test_asks_for_what_is_missing() {
     let job = "kind = \"job\"";
-    for (scenario, problem, fails_one_seed) in [
-        (app("sleep 5", job) + PAUSE, "no program connected", true),
-        (
-            app(&format!("{PROBE}; sleep 5"), job) + PAUSE,
-            "no program connected",
-            true,
-        ),
-        (
-            app(&format!("{CONNECT}; sleep 5"), "") + PAUSE,
-            "no safety property",
-            true,
-        ),
-        (
-            app(CONNECT, job) + "[random]\nprofile = \"standard\"\n",
-            "no fault",
-            false,
-        ),
-        (app(&format!("{CONNECT}; sleep 5"), job), "no fault", false),
+    let standard = "[random]\nprofile = \"standard\"\n";
+    let (probes, works) = (format!("{PROBE}; sleep 5"), format!("{CONNECT}; sleep 5"));
+    let unconnected = "no program connected";
+    for (scenario, problem, default_code, code_of_one_seed) in [
+        (app("sleep 5", job) + PAUSE, unconnected, 0, 6),
+        (app(&probes, job) + PAUSE, unconnected, 0, 6),
+        (app(CONNECT, job) + standard, "no fault", 6, 0),
+        (app(&works, job), "no fault", 0, 0),
     ] {
-        let lenient = run_set(&scenario);
+        let lenient = run_set(&format!("{LENIENT}{scenario}"));
         let warning = format!("\nWarning    in all 2 runs, {problem}");
         assert!(
             lenient.code == 0 && lenient.out.contains(&warning),
             "{lenient:?}"
         );
         assert_eq!(lenient.out.matches("Warning").count(), 1, "{lenient:?}");
+        assert_eq!(run_set(&scenario).code, default_code, "{scenario}");
         let single = run_seeds(&scenario, &[]);
         let warning = format!("\nWarning    {problem}");
         assert!(
@@ -72,14 +63,37 @@ fn each_weakness_is_a_warning_and_with_strict_an_error() {
         let strict = run_set(&scenario);
         let error = format!("error: in all 2 runs, {problem}");
         assert!(
-            strict.code == 1 && strict.err.starts_with(&error),
+            strict.code == 6 && strict.err.starts_with(&error),
             "{strict:?}"
         );
         assert_eq!(
-            run_seeds(&scenario, &[]).code == 1,
-            fails_one_seed,
+            run_seeds(&scenario, &[]).code,
+            code_of_one_seed,
             "{problem}"
         );
+    }
+}
+
+#[test]
+fn inferred_properties_are_evidence() {
+    let ran = run_set(&format!(
+        "{STRICT}{}{PAUSE}",
+        app(&format!("{CONNECT}; sleep 5"), "")
+    ));
+    assert!(ran.code == 0 && !ran.out.contains("Warning"), "{ran:?}");
+}
+
+#[test]
+fn a_service_that_never_reaches_its_servers_is_undecided() {
+    for (script, problem) in [
+        (
+            ": <>/dev/tcp/s1/2182; sleep 999",
+            "every connection of the programs failed",
+        ),
+        (": {servers}; sleep 999", "no program used the servers"),
+    ] {
+        let ran = run_set(&app(script, "kind = 'service'"));
+        assert!(ran.code == 6 && ran.err.contains(problem), "{ran:?}");
     }
 }
 
@@ -101,7 +115,7 @@ fn the_claims_of_a_test_framework_are_optional_but_an_endless_test_must_do_somet
         ("true".to_string(), 0),
         (format!("{CONNECT}; sleep 99"), 0),
         ("echo zabsim: claim role; sleep 99".to_string(), 0),
-        ("sleep 99".to_string(), 1),
+        ("sleep 99".to_string(), 6),
     ] {
         let ran = run_set(&app(&script, keys));
         assert_eq!(ran.code, code, "{script}: {ran:?}");
@@ -112,7 +126,7 @@ fn the_claims_of_a_test_framework_are_optional_but_an_endless_test_must_do_somet
 fn any_endless_program_must_do_something_unless_there_are_no_servers() {
     let ran = run_set(&app("sleep 99", ""));
     assert!(
-        ran.code == 1 && ran.err.contains("no host connected"),
+        ran.code == 6 && ran.err.contains("no host connected"),
         "{ran:?}"
     );
     assert_eq!(
@@ -147,7 +161,7 @@ fn supervised(script: &str, kind: &str, tables: &str) -> String {
 }
 
 #[test]
-fn a_failure_that_a_restart_hides_is_a_warning_and_with_strict_a_crash() {
+fn a_failure_that_a_restart_hides_is_a_crash_unless_the_test_is_not_strict() {
     for (failure, kind, tables) in [
         ("exit 3", "job", PAUSE),
         ("kill -9 $$", "job", PAUSE),
@@ -156,7 +170,13 @@ fn a_failure_that_a_restart_hides_is_a_warning_and_with_strict_a_crash() {
         let rest = if kind == "job" { "true" } else { "sleep 999" };
         let script = format!("test -e once || {{ touch once; sleep 4; {failure}; }}; {rest}");
         let scenario = supervised(&script, kind, tables);
-        let lenient = run_set(&scenario);
+        let by_default = run_seeds(&scenario, &[]).code;
+        assert_eq!(
+            by_default,
+            if tables == PAUSE { 0 } else { 5 },
+            "{scenario}"
+        );
+        let lenient = run_set(&format!("{LENIENT}{scenario}"));
         assert_eq!(lenient.code, 0, "{lenient:?}");
         assert_eq!(
             lenient.err.matches("a restart hid").count(),

@@ -2,7 +2,7 @@ import zabsim.Host;
 import zabsim.ZabsimTest;
 
 class LockTest {
-    @ZabsimTest(hosts = 2, duration = "30s", mustFinish = false, strict = true)
+    @ZabsimTest(hosts = 2, duration = "30s", mustFinish = false)
     void oneHolderAtATime(Host host) throws Exception {
         while (true) {
             try (var lock = new Lock(host.getConnectString())) {

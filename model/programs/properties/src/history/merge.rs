@@ -148,6 +148,9 @@ impl Merged {
             pairs.push(&mut merged.calls, entry)?;
         }
         pairs.finish(&mut merged.calls)?;
+        if object == Object::MultiRegister {
+            merged.calls.name_transactions();
+        }
         part_keys(&mut merged.calls, object)?;
         Ok(merged)
     }

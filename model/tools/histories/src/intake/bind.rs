@@ -232,10 +232,13 @@ fn counter_action(call: CallInput<'_>) -> Result<Option<ModelAction<CounterActio
         false => require_integer(&call, call.argument, "must have an integer argument"),
     };
     Ok(match call.f.as_str() {
-        // A nil result carries no information: the counter may not have existed yet.
-        "read" if call.result.is_null() => None,
+        "read" if call.result.is_null() && call.error => None,
         "read" if call.fate == CallOutcome::Ok => {
-            let value = require_integer(&call, call.result, "must return an integer")?;
+            let value = match call.result {
+                // The counter does not exist yet.
+                Value::Null => 0,
+                result => require_integer(&call, result, "must return an integer")?,
+            };
             Some((CounterAction::Read(value), true))
         }
         "read" => None,
@@ -263,7 +266,15 @@ fn translate_set(
                 &call,
                 SetAction::Remove(elements.of(call.argument), observed),
             ),
-            _ if call.fate != CallOutcome::Ok || call.result.is_null() => None,
+            _ if call.fate != CallOutcome::Ok || call.result.is_null() && call.error => None,
+            // The set does not exist yet.
+            "contains" if call.result.is_null() => {
+                Some((SetAction::Contains(elements.of(call.argument), false), true))
+            }
+            _ if call.result.is_null() => {
+                reads.push(Vec::new());
+                Some((SetAction::Read(reads.len() as u32 - 1), true))
+            }
             "contains" => match call.result.as_bool() {
                 Some(is_present) => {
                     let element = elements.of(call.argument);

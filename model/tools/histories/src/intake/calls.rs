@@ -11,9 +11,11 @@ pub mod steps;
 use super::entry::{Entry, Kind, Whole, brief, name};
 use super::error::InputError;
 use super::fields;
+use super::object::Object;
 use crate::linear::{NEVER, Position};
 use serde_json::Value;
 use std::sync::Arc;
+use steps::is_transaction;
 use zabsim_collections::{CompactSort, Lookup};
 use zabsim_types::error;
 
@@ -180,9 +182,18 @@ impl Calls {
             // Entries of the nemesis and other non-client processes are only counted.
             self.notes += 1;
             let name = entry.process.as_str().unwrap_or_default();
-            if self.first_stranger.is_none() && name.trim_matches(':') != "nemesis" {
-                self.first_stranger = Some((line, brief(&entry.process)));
+            if name.trim_matches(':').eq_ignore_ascii_case("nemesis") {
+                return Ok(());
             }
+            let process = brief(&entry.process);
+            if Object::ALL.iter().any(|object| object.supports(&entry.f))
+                || is_transaction(&entry.value)
+            {
+                let problem = error!("the process {process} of an operation is not a client")
+                    .hint("identify each client by a non-negative integer, and the fault injector as `nemesis`");
+                return Err(InputError::new(line, problem));
+            }
+            self.first_stranger.get_or_insert((line, process));
             return Ok(());
         };
         let open = self.open.entry(process).or_insert_with(|| {
@@ -249,6 +260,28 @@ impl Calls {
             }
         }
         Ok(())
+    }
+
+    /// Renames all operations to `txn` if they are lists of micro-operations. Many tests name a
+    /// transaction after its content, such as `read` for one that only reads.
+    pub fn name_transactions(&mut self) {
+        let has_steps =
+            |call: &RawCall| is_transaction(&call.argument) || is_transaction(&call.result);
+        let is_unanswered =
+            |call: &RawCall| call.argument.is_null() && call.fate != CallOutcome::Ok;
+        if self
+            .calls
+            .iter()
+            .all(|call| has_steps(call) || is_unanswered(call))
+            && self.calls.iter().any(has_steps)
+        {
+            for call in &mut self.calls {
+                call.f = "txn".into();
+                if call.argument.is_null() {
+                    call.argument = Value::Array(Vec::new());
+                }
+            }
+        }
     }
 
     /// Adds a call that was recorded as a single entry. `finish` assigns its positions later.

@@ -196,6 +196,11 @@ impl Header {
             _ => !cell.trimmed().is_empty() && !cell_values::is_null_marker(cell.trimmed()),
         };
         let row = Row(named_cells.filter(has_content).collect());
+        if self.parser.separator() != b',' {
+            for (_, cell) in row.all(&[CALL, END]) {
+                self.numbers.add_time(cell.trimmed(), line)?;
+            }
+        }
         if self.parser.separator() == b';' {
             for (_, cell) in row
                 .all(&[VALUE, INPUT, OUTPUT])

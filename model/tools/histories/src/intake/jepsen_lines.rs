@@ -24,7 +24,7 @@ pub(super) fn entry(bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, 
             let text = text.strip_prefix(':').unwrap_or(text).trim_start();
             let rest = text.strip_prefix('-');
             let rest = rest.filter(|rest| rest.starts_with(char::is_whitespace));
-            (rest.unwrap_or(text), Format::Log)
+            (without_time(rest.unwrap_or(text)), Format::Log)
         }
         None => (&*lossy, Format::Text),
     };
@@ -72,6 +72,16 @@ pub(super) fn entry(bytes: &[u8], line: u64) -> Result<Option<(Entry, Format)>, 
     map.insert("value".to_owned(), value);
     map.extend(error.map(|error| ("error".to_owned(), error)));
     maps::entry(Value::Object(map), line).map(|(entry, _)| Some((entry, format)))
+}
+
+/// Skips the time in brackets that some versions of Jepsen log before the process.
+fn without_time(text: &str) -> &str {
+    let bracketed = text
+        .trim_start()
+        .strip_prefix('[')
+        .and_then(|rest| rest.split_once(']'));
+    let timed = bracketed.filter(|(time, _)| time.trim().parse::<f64>().is_ok());
+    timed.map_or(text, |(_, rest)| rest)
 }
 
 /// Converts a line that a spreadsheet saved with commas, semicolons or quotes to tab-separated

@@ -4,8 +4,8 @@
 //! before a successful drain started. (A drain dequeues many elements in one call.)
 //!
 //! Leftovers do not violate linearizability, because a drain does not assert that the queue became
-//! empty. They are still reported alongside the verdict, because Jepsen's clients drain until the
-//! queue is empty, and Jepsen's `total-queue` checker reports such elements as lost.
+//! empty. They still fail a history, because a client drains until the queue is empty, and
+//! Jepsen's `total-queue` checker reports such elements as lost too.
 
 use super::calls::{CallOutcome, Calls};
 use super::error::InputError;
@@ -23,24 +23,25 @@ pub struct Left {
     pub drain: u32,
     /// The elements in enqueue order, including duplicates.
     pub elements: Vec<Value>,
-    /// The number of dequeues and drains with unknown outcome, which may have removed some
-    /// elements.
+    /// The number of dequeues with unknown outcome, each of which may have removed one element.
     pub unknown: usize,
 }
 
-/// The leftover elements of each queue that has any. Empty for other models.
+/// The leftovers of each queue that has lost elements. Empty for other models.
 pub fn left_behind(calls: &Calls, object: Object) -> Result<Vec<Left>, InputError> {
-    if object != Object::Queue || calls.calls.iter().all(|call| call.f != "drain") {
+    if !matches!(object, Object::Queue | Object::UnorderedQueue)
+        || calls.calls.iter().all(|call| call.f != "drain")
+    {
         return Ok(Vec::new());
     }
-    let groups = keys::by_key(calls, object)?;
+    let groups = keys::by_key(calls, Object::Queue)?;
     Ok((groups.into_iter())
         .filter_map(|(key, group)| leftovers_of_queue(key, &group))
         .collect())
 }
 
-/// The leftovers of the queue whose key is `part`. `None` if the queue has no leftovers or no
-/// successful drain.
+/// The leftovers of the queue whose key is `part`. `None` if the queue has no successful drain, or
+/// if calls with an unknown outcome explain its leftovers.
 fn leftovers_of_queue(part: String, group: &Group<'_>) -> Option<Left> {
     let completed =
         (group.iter()).filter(|(_, call)| call.f == "drain" && call.fate == CallOutcome::Ok);
@@ -49,6 +50,8 @@ fn leftovers_of_queue(part: String, group: &Group<'_>) -> Option<Left> {
     let mut unknown = 0;
     for (_, call) in group.iter().filter(|(_, call)| call.f != "enqueue") {
         let values = match (call.fate, call.result.as_array()) {
+            (CallOutcome::Unknown, _) if call.call > last_drain.ret => continue,
+            (CallOutcome::Unknown, _) if call.f == "drain" => return None,
             (CallOutcome::Unknown, _) => {
                 unknown += 1;
                 continue;
@@ -75,7 +78,7 @@ fn leftovers_of_queue(part: String, group: &Group<'_>) -> Option<Left> {
         .filter(is_leftover)
         .cloned()
         .collect();
-    (!elements.is_empty()).then_some(Left {
+    (elements.len() > unknown).then_some(Left {
         part,
         drain: *drain,
         elements,

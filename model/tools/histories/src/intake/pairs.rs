@@ -6,6 +6,7 @@
 //! that the guess was wrong.
 
 use super::calls::Calls;
+use super::calls::steps::is_transaction;
 use super::entries::Entries;
 use super::entry::{Entry, Kind};
 use super::error::InputError;
@@ -89,6 +90,7 @@ impl Pairs {
         if entry.kind != Kind::Invoke && entry.value.is_null() {
             return Some(());
         }
+        (!is_transaction(&entry.value)).then_some(())?;
         let [key, value] = entry.value.as_array_mut()?.as_mut_slice() else {
             return None;
         };

@@ -88,38 +88,33 @@ impl History {
         }
     }
 
-    /// Formats one note for each entry of `left`. Each entry lists the elements of one queue that
-    /// were never dequeued.
+    /// Describes the elements that each queue has lost, without a final newline.
     pub(super) fn format_never_dequeued(&self, left: &[Left]) -> String {
         const SHOWN: usize = 8;
-        let mut text = String::new();
-        for left in left {
+        let lines = left.iter().map(|left| {
             let count = left.elements.len();
-            let shown: Vec<String> = (left.elements.iter().take(SHOWN))
-                .map(Value::to_string)
-                .collect();
-            let _ = writeln!(
-                text,
-                "  note{}: {count} acknowledged element{} never dequeued ({}{}), although [{}] \
-                 was invoked after {} and completed. This is data loss if the drain emptied the \
-                 queue{}",
+            let shown = Vec::from_iter(left.elements.iter().take(SHOWN).map(Value::to_string));
+            let explained = (left.unknown > 0).then(|| {
+                format!(
+                    "; dequeues with an unknown outcome can explain only {}",
+                    left.unknown
+                )
+            });
+            format!(
+                "LOST{}: {} never dequeued ({}{}), although [{}] was invoked later and completed{}",
                 self.part_label(&left.part),
-                if count == 1 { " was" } else { "s were" },
+                pluralize(
+                    count,
+                    "acknowledged element was",
+                    "acknowledged elements were"
+                ),
                 shown.join(", "),
                 if count > SHOWN { ", …" } else { "" },
                 self.call(left.drain),
-                if count == 1 { "it" } else { "them" },
-                match left.unknown {
-                    0 => String::new(),
-                    unknown => format!(
-                        " and no dequeue or drain with an unknown outcome ({unknown} in total) \
-                         removed {}",
-                        if count == 1 { "it" } else { "them" }
-                    ),
-                }
-            );
-        }
-        text
+                explained.unwrap_or_default()
+            )
+        });
+        Vec::from_iter(lines).join("\n  ")
     }
 
     pub(super) fn never_dequeued_json(&self, left: &Left) -> Value {

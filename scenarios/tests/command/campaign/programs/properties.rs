@@ -68,14 +68,14 @@ fn a_failed_assertion_is_one_failure_and_shrinks() {
 }
 
 #[test]
-fn a_property_that_no_run_exercises_fails_the_campaign() {
+fn a_property_that_no_run_exercises_leaves_the_campaign_undecided() {
     for keys in [
         "history = { model = 'set' }",
         "expect = { znode = '/a' }",
         "expect = { submitted = '(?<item>a)', processed = '(?<item>b)' }",
         "claims = { what = 'a', from = 'b', holders = 2 }",
     ] {
-        let junit = campaign(&TestDir::new(), "true", keys, 1);
+        let junit = campaign(&TestDir::new(), "true", keys, 6);
         assert!(junit.contains("examined nothing"), "{keys}: {junit}");
     }
 }
@@ -95,7 +95,11 @@ fn a_silent_program_satisfies_never_prints() {
 fn the_summary_and_the_report_keep_the_warnings_after_a_resume_or_merge() {
     let test_dir = TestDir::new();
     let script = "test -e once || { touch once; exit 1; }";
-    campaign(&test_dir, script, "kind = 'job'\nrestart = '1s'", 0);
+    campaign(&test_dir, script, "kind = 'job'\nrestart = '1s'", 5);
+    let scenario = fs::read_to_string(test_dir.path("app.toml")).expect("the file exists");
+    test_dir.write_file("app.toml", &format!("strict = false\n{scenario}"));
+    fs::remove_dir_all(test_dir.path("out")).expect("the campaign wrote it");
+    test_dir.assert_exit(0, "campaign app.toml --seeds 1..2 --jobs 1 --out out");
     test_dir.assert_exit(0, "campaign --resume --out out");
     test_dir.assert_exit(0, "merge out --out merged");
     for dir in ["out", "merged"] {

@@ -1,5 +1,6 @@
 //! What the programs of one run did.
 
+use crate::spec::WarningKind;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The connections, faults and examined items of the programs in one run.
@@ -16,6 +17,12 @@ pub struct Activity {
     pub inferred: BTreeSet<String>,
     /// Whether a copy of a tested program ended by itself.
     pub has_finished: bool,
+    /// Whether the servers have answered a request, which the reference model has then checked.
+    pub has_operations: bool,
+    /// Whether the servers have rejected writes, and have accepted none.
+    pub has_only_rejected_writes: bool,
+    /// The kinds of the run's warnings.
+    pub warnings: BTreeSet<WarningKind>,
 }
 
 impl Activity {

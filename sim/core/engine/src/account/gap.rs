@@ -1,4 +1,4 @@
-//! The rule that decides whether a set of runs fails because of something that it left untested.
+//! The rule that decides whether a set of runs is undecided because of something that it left untested.
 
 use serde::{Deserialize, Serialize};
 use zabsim_types::cause::Cause;
@@ -23,7 +23,7 @@ pub struct Gap {
 pub enum Severity {
     /// The test does not do what it describes.
     Error,
-    /// The test is probably weaker than its author assumes. The `strict` setting makes it an error.
+    /// The test is probably weaker than its author assumes. It is an error unless `strict` is off.
     Warning,
     /// The test is valid, but its pass means less than a reader may assume. It is never an error.
     Note,
@@ -50,10 +50,10 @@ impl Gap {
         }
     }
 
-    /// Whether a set fails if all of its `runs` have this gap.
+    /// Whether a set is undecided if all of its `runs` have this gap.
     ///
     /// One seed that the user chose, as when reproducing a failure, is only a sample of the test.
-    /// It fails only in a strict test, and only for a gap that other seeds would have too.
+    /// It is undecided only in a strict test, and only for a gap that other seeds would have too.
     pub fn is_error(&self, rule: Rule, runs: u64) -> bool {
         match runs > 1 || rule.has_all_seeds {
             _ if self.severity == Severity::Note => false,

@@ -24,6 +24,11 @@ pub struct FaultSelection {
 }
 
 impl FaultSelection {
+    /// Whether the restrictions allow a random fault to kill the `copy` of `program`.
+    pub fn allows_kill(&self, copy: &str, program: &str) -> bool {
+        self.kinds.allows(&["kill"]) && self.targets.allows(&[copy, program])
+    }
+
     /// Whether the scenario asks for this destructive kind, by its name or with all the others.
     pub(crate) fn allows_destructive(&self, kind: &str) -> bool {
         self.is_destructive || self.kinds.included.iter().any(|it| it == kind)

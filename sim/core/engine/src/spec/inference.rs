@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use zabsim_types::Time;
 use zabsim_types::behavior::Site;
 use zabsim_types::run::Violation;
+use zabsim_types::{cause::Cause, run::Verdict};
 
 /// A kind of evidence that a system works.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -189,6 +190,21 @@ pub struct Continuation {
     pub skips_faults_from: Option<Time>,
     /// The time at which the programs were stopped.
     pub end: Time,
+    /// The index of the copy that is killed for good after the recovery period, so that another
+    /// must take over its role.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub killed: Option<usize>,
+}
+
+/// A problem that kept a run from being compared with a fault-free one.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Blocker {
+    /// The verdict of a control run that has failed, or else undecided.
+    pub verdict: Verdict,
+    /// Identifies the problem independently of its wording.
+    pub cause: Cause,
+    /// The problem and its remedy.
+    pub message: String,
 }
 
 /// The inferred properties of a run, and the result of checking them.
@@ -204,8 +220,11 @@ pub struct Inference {
     /// The other properties that were not observed to hold, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unchecked: BTreeMap<String, Omission>,
-    /// The problem that kept the properties from being inferred or checked, if any.
+    /// The problem that kept the properties from being checked, if the scenario allows it.
     pub obstacle: Option<String>,
+    /// Such a problem that the scenario does not allow. It becomes the run's finding.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blocker: Option<Blocker>,
     /// Set if the recorded run is a continuation of the run that its seed describes.
     pub continuation: Option<Continuation>,
     /// The final states that no fault-free run has. `None` unless some work has stopped.

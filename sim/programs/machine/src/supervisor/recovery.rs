@@ -25,6 +25,14 @@ impl Supervisor {
         (end > now && self.has_live_units()).then_some(end)
     }
 
+    /// Iterates over the jobs that are running or will run again.
+    pub fn unfinished_jobs(&self) -> impl Iterator<Item = UnitId> {
+        let is_unfinished =
+            |unit: &Unit| unit.goal() == Some(Goal::Job) && unit.phase != Phase::Exited;
+        (0..self.units.len())
+            .filter(move |id| !self.has_failed_to_start && is_unfinished(&self.units[*id]))
+    }
+
     /// Whether a service has failed so often since the faults ended that the run fails.
     pub fn has_crash_loop(&self) -> bool {
         self.with_goal(Goal::Service).any(Unit::is_in_crash_loop)

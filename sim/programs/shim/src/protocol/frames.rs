@@ -84,6 +84,8 @@ pub struct Setup {
     pub protects_machine: bool,
     /// The stream of the first tapped file that a full disk affects. With `None`, it affects none.
     pub first_log_stream: Option<u32>,
+    /// Whether a busy wait in Python lets the other threads run, instead of counting as hung.
+    pub yields_busy_waits: bool,
     /// The root of the host's image. With `None`, the program sees the machine's files.
     pub root: Option<Root>,
     /// The native directory for the host's copies of the machine's files, which is part of its
@@ -121,6 +123,7 @@ encode_struct!(Setup {
     health_interval_ns has_neighbors initial_time_s container has_embedded_dns forwards namespace
     full_name kubelet reports_listeners
     standbys pauses_python protects_outside_files spin_limit_ns protects_machine first_log_stream
+    yields_busy_waits
 });
 
 impl Setup {

@@ -19,6 +19,7 @@ use crate::spec::programs::ProgramSpec;
 use std::collections::BTreeSet;
 use zabsim_engine::environment::external::{CopyEvent, RecordedInputs};
 use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::WarningKind;
 use zabsim_engine::spec::{Plan, RequiredHolder, SuspectedLeak};
 use zabsim_types::Time;
 use zabsim_types::run::{CheckId, CheckReport, Finding, Reached, Verdict};
@@ -40,8 +41,11 @@ pub struct Requirements<'a> {
     pub plan: Option<&'a Plan>,
     /// The resources that must have a holder, in addition to those of the programs' claims.
     pub held: &'a [RequiredHolder],
-    /// Whether a failure that a restart hid fails the run.
+    /// False if the test allows hidden failures, and a recovery that cannot be checked.
     pub is_strict: bool,
+    /// Whether the test sets `strict = true`. Only a service with a restart policy may then exit
+    /// after a fault.
+    pub is_explicitly_strict: bool,
     /// The expected verdict.
     pub verdict: Verdict,
     /// Further claims, locks, elections and programs whose downtime is measured.
@@ -100,8 +104,8 @@ pub(crate) struct Results {
 }
 
 /// A problem that does not fail the run.
-#[derive(Default)]
 pub(crate) struct Warning {
+    pub(crate) kind: WarningKind,
     pub(crate) at: Time,
     /// The name of a copy, or empty.
     pub(crate) who: String,
@@ -114,12 +118,14 @@ pub(crate) struct Warning {
 }
 
 impl Warning {
-    pub(crate) fn new(at: Time, who: &str, summary: String) -> Warning {
+    pub(crate) fn new(kind: WarningKind, at: Time, who: &str, summary: String) -> Warning {
         Warning {
             at,
             who: who.into(),
             summary,
-            ..Warning::default()
+            kind,
+            check: None,
+            finding: None,
         }
     }
 }

@@ -93,6 +93,7 @@ fn add_warnings(outcome: &mut RunOutcome, warnings: Vec<Warning>, examiner: Exam
         if is_accepted || !seen.insert((who.clone(), summary.clone())) {
             continue;
         }
+        outcome.captured.warnings.insert(warning.kind);
         if let Some(check) = warning.check {
             report.note(check, format!("{who} {summary}").trim_start());
         }

@@ -22,10 +22,13 @@ const OTHERS_MAX: usize = 100;
 /// from which the circumstances of a violation are derived.
 pub fn conclude(
     required: &Requirements<'_>,
-    comparison: Option<Comparison<'_>>,
+    mut comparison: Option<Comparison<'_>>,
     outcome: &mut RunOutcome,
     check_expectations: impl FnOnce(&mut RunOutcome, Examiner<'_>),
 ) -> Arc<RunCircumstances> {
+    if let Some(comparison) = &mut comparison {
+        comparison.is_strict = required.is_strict;
+    }
     // A continuation skips faults and check commands, so the declared requirements do not apply.
     let is_continuation = |outcome: &RunOutcome| {
         (outcome.inference()).is_some_and(|found| found.continuation.is_some())

@@ -13,6 +13,7 @@ pub(crate) mod extra_runs;
 pub(crate) mod fault_origin;
 pub(crate) mod host_sources;
 mod inspect;
+mod late_jobs;
 pub(crate) mod live;
 mod log_search;
 pub mod machine;

@@ -2,6 +2,7 @@
 //! the programs must recover. The programs' requests, output and exit status are recorded as timed
 //! inputs, so a saved run can be replayed without the programs.
 
+use super::late_jobs;
 use crate::evaluation::checks::holders::{expectations, recovery_us};
 use crate::hosts::{HostResources, Hosts, Preloads};
 use crate::run::certain_failure::FailureWatch;
@@ -57,6 +58,8 @@ pub(crate) struct Monitor {
     pub(super) heals_at: Option<Time>,
     /// Whether the check commands run, and the programs must meet their goals.
     pub(super) is_complete: bool,
+    /// Whether late jobs get more time. A control run has a fixed length.
+    pub(super) waits_for_jobs: bool,
     /// Whether the run has no recovery period, and must not change a file outside its hosts.
     pub(super) is_rehearsal: bool,
     /// The classes with which the JVMs start.
@@ -150,6 +153,10 @@ fn run_phases(
     let examines_tree = live.ensemble().servers() > 0
         && !live.ensemble().is_opaque()
         && expectations(&programs).any(|expectation| expectation.path().is_some());
+    let waits_for_jobs = monitor
+        .as_ref()
+        .is_some_and(|monitor| monitor.waits_for_jobs)
+        && !programs.iter().any(|program| program.host.has_former_rules);
     let all_start_late = programs.iter().all(ProgramSpec::starts_late);
     // Without a monitor, the run may replay one of a release that had no images of programs.
     let images = monitor.as_ref().map(|it| &it.preloads);
@@ -210,7 +217,13 @@ fn run_phases(
     };
     if may_continue(live) {
         let conditions = (&mut may_continue as _, &mut skips_checks as _);
-        run_recovery(live, recovery_us, examines_tree, monitor, conditions);
+        run_recovery(
+            live,
+            (recovery_us, waits_for_jobs),
+            examines_tree,
+            monitor,
+            conditions,
+        );
     }
     is_cut_short |= has_skipped_checks;
     if is_cut_short {
@@ -259,7 +272,7 @@ fn run_faults(
 /// early.
 fn run_recovery(
     live: &mut Live<'_>,
-    recovery_us: u64,
+    (recovery_us, waits_for_jobs): (u64, bool),
     examines_tree: bool,
     mut monitor: Option<Monitor>,
     (may_continue, skips_checks): (MayContinue<'_>, &mut dyn FnMut(&Supervisor) -> bool),
@@ -291,6 +304,10 @@ fn run_recovery(
         live.now().plus(recovery_us),
         Supervisor::has_live_units,
     )?;
+    while waits_for_jobs && late_jobs::deserve_more_time(live, recovery_us) {
+        let has_jobs = |supervisor: &Supervisor| supervisor.unfinished_jobs().next().is_some();
+        continue_while(live, live.now().plus(recovery_us), has_jobs)?;
+    }
     // Keep running until each service that failed recently has either stayed up for long enough
     // (its probation) or turned out to be in a crash loop.
     while let Some(end) = live.supervisor().probation_end(live.now()) {

@@ -100,10 +100,11 @@ pub struct HostOptions {
     /// `false`, the program changes real files, and a simulated crash can leave them damaged.
     #[serde(default = "yes", skip_serializing_if = "is_true")]
     pub copy_on_write: bool,
-    /// Whether writes to `logs` succeed on a full disk, as in the runs that 0.1 has saved.
+    /// Whether the program belongs to a run that 0.1 saved. A full disk then does not affect its
+    /// `logs`, a late job gets no more time, and a busy wait in Python hangs.
     #[doc(hidden)]
     #[serde(skip)]
-    pub logs_ignore_full_disk: bool,
+    pub has_former_rules: bool,
     /// The program whose machines this one shares, copy by copy. `None` gives each copy its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shared_with: Option<String>,
@@ -142,7 +143,7 @@ impl Default for HostOptions {
             security: Default::default(),
             layers: Default::default(),
             copy_on_write: true,
-            logs_ignore_full_disk: false,
+            has_former_rules: false,
             shared_with: None,
         }
     }

@@ -5,6 +5,7 @@
 //! means that it fails with this violation code.
 
 use super::support::{assert_check, fault, run_without_servers, shell};
+use crate::programs::LENIENT;
 
 /// Returns a `[[program]]` table whose copies claim `lock` by printing `in` and an optional fencing
 /// token. `options` contains additional keys of the claim.
@@ -31,7 +32,9 @@ fn holders_are_counted_unless_paused_or_expired() {
         "holders",
         Ok(3),
     );
-    let paused = pool("holders = 2") + &fault("1500ms", "pause = 'app-1'", Some("3s"));
+    // Without the pause, the control run has too many holders.
+    let paused =
+        LENIENT.to_owned() + &pool("holders = 2") + &fault("1500ms", "pause = 'app-1'", Some("3s"));
     assert_check(&run_without_servers(&paused), "holders", Ok(3));
 }
 

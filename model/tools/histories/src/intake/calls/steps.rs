@@ -27,6 +27,12 @@ pub fn is_step_list(value: &Value) -> bool {
     (value.as_array()).is_some_and(|steps| steps.iter().all(|step| read_step(step).is_some()))
 }
 
+/// Whether `value` has at least one micro-operation, alone or paired with a key.
+pub(in crate::intake) fn is_transaction(value: &Value) -> bool {
+    let has_steps = |list: &Value| list.get(0).is_some() && is_step_list(list);
+    has_steps(value) || value.get(2).is_none() && value.get(1).is_some_and(has_steps)
+}
+
 /// Describes a transaction, as in `read x → 1, append y 2`. Pass the `result` only if the call
 /// succeeded. Returns `None` if the call is not a transaction.
 pub(in crate::intake) fn describe(argument: &Value, result: Option<&Value>) -> Option<String> {

@@ -10,6 +10,7 @@ use super::landmarks::Landmark;
 use super::listener::Listener;
 use super::opportunity::Opportunity;
 use crate::spec::hints::SuspectedLeak;
+use crate::spec::warning_kind::WarningKind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -78,6 +79,8 @@ pub struct Captured {
     /// The leaks that only a run with more reconnections can confirm.
     #[doc(hidden)]
     pub suspected_leaks: BTreeSet<SuspectedLeak>,
+    /// The kinds of the warnings about the programs.
+    pub warnings: BTreeSet<WarningKind>,
     /// The names that hosts without a shared DNS server have failed to resolve.
     #[doc(hidden)]
     pub unknown_names: BTreeSet<String>,

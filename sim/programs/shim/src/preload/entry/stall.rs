@@ -27,6 +27,13 @@ const STEPS_PER_MS: u32 = 4;
 /// The ratio of a spinning thread's next suspension to its earlier ones, during a preemption.
 const BACKOFF_FACTOR: u64 = 8;
 
+/// The virtual time that a host's busy waits in Python can take, in nanoseconds.
+const BUSY_WAIT_NS_MAX: u64 = 5_000_000_000;
+
+/// The shortest suspension of such a wait, in nanoseconds. A thread that has woken up requests the
+/// GIL after 5 ms.
+const GIL_REQUEST_NS: u64 = 20_000_000;
+
 impl Task {
     /// Handles the watchdog's signal that the running thread has stalled. Starts a probe, preempts
     /// the thread, or reports a hang.
@@ -39,7 +46,24 @@ impl Task {
         }
         let (next, deadline) = self.scan_threads(Some(self.tid));
         let others_can_run = next.is_some_and(|(tid, _)| tid != self.tid);
-        if watch_word(watch::HUNG).load(SeqCst) == 0 {
+        let is_hung = watch_word(watch::HUNG).load(SeqCst) != 0;
+        // An interpreter's state rarely repeats, so only the time limit reveals its first busy wait.
+        // The run no longer reproduces after that, so later ones need not take as long.
+        let waited_ns = self.scheduler.busy_wait_ns;
+        let due_ns = if others_can_run {
+            0
+        } else {
+            deadline.saturating_sub(self.now)
+        };
+        if self.setup.yields_busy_waits
+            && (is_hung && self.preempted_until() == 0 || waited_ns > 0)
+            && waited_ns.saturating_add(due_ns) < BUSY_WAIT_NS_MAX
+            && self.reentry().save_thread.is_some()
+        {
+            self.scheduler.busy_wait_ns += due_ns + GIL_REQUEST_NS;
+            self.warn_of_forced_preemption();
+            self.suspend_spinner(context, due_ns + GIL_REQUEST_NS);
+        } else if !is_hung {
             let can_be_unblocked = others_can_run
                 || deadline.min(self.next_timer()) != u64::MAX
                 || self.scheduler.has_cpu_timers

@@ -22,6 +22,8 @@ pub struct Scheduler {
     pub frozen: bool,
     /// The number of times that the CPU time limit has forced a preemption.
     pub forced_preemptions: u32,
+    /// The virtual time for which busy waits in Python have been suspended, in nanoseconds.
+    pub busy_wait_ns: u64,
     /// The number of system calls since all threads were last blocked.
     pub busy_calls: u32,
     /// The virtual time since all threads were last blocked, in nanoseconds.

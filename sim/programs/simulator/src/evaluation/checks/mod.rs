@@ -6,7 +6,9 @@ pub(crate) mod programming_error;
 pub(crate) mod properties;
 pub(crate) mod recovery;
 mod restarts;
+mod session_storms;
 mod start_date;
+mod virtual_threads;
 
 use super::check::Check;
 use zabsim_types::run::CheckId;
@@ -15,7 +17,13 @@ use zabsim_types::run::CheckId;
 pub(crate) const OF_EXECUTIONS: &[Check] = &[hints::CHECK, start_date::CHECK];
 
 /// The checks of each run of a scenario or a Cargo test, in the order of their findings' classes.
-pub(crate) const OF_TESTS: &[Check] = &[restarts::CHECK, properties::CHECK, holders::CHECK];
+pub(crate) const OF_TESTS: &[Check] = &[
+    session_storms::CHECK,
+    restarts::CHECK,
+    properties::CHECK,
+    holders::CHECK,
+    virtual_threads::CHECK,
+];
 
 /// Iterates over the name and the description of each kind of property.
 pub(crate) fn properties() -> impl Iterator<Item = (&'static str, &'static str)> {

@@ -3,6 +3,8 @@
 use crate::evaluation::check::{Check, Results, Run, Warning};
 use crate::evaluation::index::Index;
 use zabsim_engine::environment::external::RecordedInputs;
+use zabsim_engine::spec::Blocker;
+use zabsim_engine::spec::WarningKind;
 use zabsim_engine::spec::lines::{is_progress_report, readable_line};
 use zabsim_engine::spec::{
     Hint, HintLevel, Inference, InferredProperty, Loss, Omission, Signal, reference,
@@ -17,6 +19,9 @@ use zabsim_types::text::{quoted, rounded_duration, short};
 pub(crate) const CLAIM: &str = "claim ";
 pub(crate) const READ: &str = "read ";
 pub(crate) const ANY_REQUEST: &str = "any request of ";
+
+/// The check that reports a [`Blocker`].
+const CONTROL_RUN: &str = "control-run";
 
 /// The end of a message about a signal that is not a hint too.
 const REFERENCE: &str = "(see docs/concepts/recovery.md)";
@@ -59,9 +64,19 @@ fn run(run: &Run<'_>) -> Results {
             .entries
             .push(CheckReport::passed(name, examined, detail));
     }
-    let warning = |summary| Warning::new(inputs.end, "", summary);
+    let warning = |summary| Warning::new(WarningKind::Allowed, inputs.end, "", summary);
     results.warnings.extend(found.obstacle.clone().map(warning));
-    if let Some(loss) = root_failure(&found.losses) {
+    if let Some(Blocker {
+        verdict,
+        cause,
+        message,
+    }) = found.blocker.clone()
+    {
+        let mut diagnosis = Diagnosis::new(cause.code.clone(), message);
+        diagnosis.cause = cause;
+        let finding = Finding::new(CONTROL_RUN, Class::Recovery, inputs.end, diagnosis);
+        results.findings.push(Finding { verdict, ..finding });
+    } else if let Some(loss) = root_failure(&found.losses) {
         results
             .findings
             .push(finding_of(loss, found, inputs, run.index));
@@ -77,6 +92,10 @@ fn run(run: &Run<'_>) -> Results {
         );
         results.warnings.push(Warning {
             check: Some(name.into()),
+            kind: match property.signal {
+                Signal::Watch => WarningKind::IdleWatch,
+                _ => WarningKind::Allowed,
+            },
             ..warning(summary)
         });
     }
@@ -125,10 +144,22 @@ pub(crate) fn finding_of(
     let since = loss
         .since
         .map_or(String::new(), |it| format!(" after {it}"));
+    let killed = found
+        .continuation
+        .as_ref()
+        .and_then(|continuation| continuation.killed);
+    let waited = minutes(loss.waited_us);
+    let wait = match killed.and_then(|copy| index.hosts.get(copy)) {
+        Some(host) => format!(
+            "because no other copy took over in the {waited} after {} was killed for good",
+            host.name
+        ),
+        None if property.signal == Signal::Process => "as a result of the faults".into(),
+        None => format!("even when the run continued for {waited} after the faults"),
+    };
     let mut message = format!(
-        "{}{since}, even when the run continued for {} after the faults; without faults, {}",
+        "{}{since}, {wait}; without faults, {}",
         absence(property),
-        minutes(loss.waited_us),
         evidence(property)
     );
     if let Some(host) = loss.hosts.first() {
@@ -137,7 +168,9 @@ pub(crate) fn finding_of(
             message += &format!("; {host} last printed at {at}: {line}");
         }
     }
-    if let Some(at) = (found.continuation.as_ref()).and_then(|it| it.skips_faults_from) {
+    if let Some(at) = (found.continuation.as_ref()).and_then(|it| it.skips_faults_from)
+        && killed.is_none()
+    {
         message += &format!("\nThe faults end at {at}, because a later one hid the damage");
     }
     let failed = found.losses.iter().map(|it| &it.property);

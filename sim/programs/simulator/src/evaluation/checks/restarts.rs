@@ -2,8 +2,8 @@
 //!
 //! An exit is not a failure if the scenario declares it. Otherwise, a programming error or a fatal
 //! signal is one at any time. Any other exit is not a failure if a fault ordered it: a kill, a
-//! SIGTERM, or a disk error on the program's host. A service may also exit by design after it loses
-//! its session or a peer, so an exit soon after a fault gives only a warning even in a strict test.
+//! SIGTERM, or a disk error on the program's host. A program may also exit by design after it loses
+//! its session or a peer, or before it first reaches one. Such an exit gives only a warning.
 
 use super::programming_error::{self, Line, ProgrammingError, SIGNAL_BASE, fatal_signal};
 use crate::evaluation::check::{Check, Results, Run, Warning};
@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use zabsim_engine::environment::external::{ProgramEnd, ProgramEvent};
 use zabsim_engine::environment::host_event::HostEvent;
 use zabsim_engine::record::redaction::Redaction;
+use zabsim_engine::spec::WarningKind;
 use zabsim_engine::spec::lines::{is_progress_report, plain_line};
 use zabsim_engine::spec::{Action, HostTarget, ProgramFault, Target};
 use zabsim_types::cause::{Diagnosis, LastOutput};
@@ -41,7 +42,7 @@ enum Blame {
     Bug(String),
     /// No fault explains the exit.
     Unexplained,
-    /// The program is a service that a fault may have disconnected.
+    /// The program may have lacked a connection.
     MayBeIntended,
 }
 
@@ -108,14 +109,17 @@ impl Failure<'_> {
         if self.is_revived {
             return format!(
                 "zabsim restarted {program}, which exited after a fault and has no restart policy; \
-                 add `restart: unless-stopped`, or set `strict` to fail the run"
+                 add `restart: unless-stopped`, or set `strict = true` to fail the run"
             );
         }
         let (kind, advice) = match self.blame {
-            Blame::Bug(_) => ("programming error", "set `strict` to fail the run"),
+            Blame::Bug(_) => (
+                "programming error",
+                "remove `strict = false` to fail the run",
+            ),
             Blame::Unexplained => (
                 "failure",
-                "set `strict` to fail the run, or list the exit in `deliberate_exits`",
+                "remove `strict = false` to fail the run, or list the exit in `deliberate_exits`",
             ),
             Blame::MayBeIntended => (
                 "failure",
@@ -146,8 +150,8 @@ struct Incarnation<'a> {
     is_terminating: bool,
 }
 
-/// Warns about each failure that a restart hid. In a strict test, such a failure is a finding
-/// instead. So is a programming error of a program that is restarted only after faults.
+/// Gives a finding for each failure that a restart hid, or a warning if the test is not strict. A
+/// program that is restarted only after faults fails with a programming error in any test.
 pub(super) const CHECK: Check = Check {
     properties: &[],
     run,
@@ -160,11 +164,15 @@ fn run(run: &Run<'_>) -> Results {
     let Some(events) = applies.then(|| run.program_events()).flatten() else {
         return results;
     };
-    for failure in hidden_failures(&events, &run.outcome.redaction) {
+    for failure in hidden_failures(
+        &events,
+        &run.outcome.redaction,
+        run.required.is_explicitly_strict,
+    ) {
         let (at, found) = (failure.at, failure.diagnosis());
         let finding = Finding::new(CheckKind::Program, Class::HiddenExit, at, found);
         let is_fatal = match failure.is_revived {
-            true => is_strict || failure.bug().is_some(),
+            true => run.required.is_explicitly_strict || failure.bug().is_some(),
             false => is_strict && failure.blame != Blame::MayBeIntended,
         };
         match is_fatal {
@@ -172,7 +180,16 @@ fn run(run: &Run<'_>) -> Results {
             false => results.warnings.push(Warning {
                 check: Some(finding.check.clone()),
                 finding: Some(finding),
-                ..Warning::new(at, &failure.name, failure.warning())
+                ..Warning::new(
+                    if is_strict {
+                        WarningKind::Restart
+                    } else {
+                        WarningKind::Allowed
+                    },
+                    at,
+                    &failure.name,
+                    failure.warning(),
+                )
             }),
         }
     }
@@ -183,9 +200,12 @@ fn run(run: &Run<'_>) -> Results {
 fn hidden_failures<'a>(
     events: &'a ProgramEvents<'_>,
     redaction: &'a Redaction,
+    is_explicitly_strict: bool,
 ) -> Vec<Failure<'a>> {
     let mut incarnations: BTreeMap<usize, Incarnation> = BTreeMap::new();
     let mut connected = BTreeSet::new();
+    let connections = events.of_copies().filter(|copy| copy.is_connection());
+    let clients = BTreeSet::from_iter(connections.map(|copy| copy.index));
     // The fsync errors that have explained an exit, as indices of a fault and a copy.
     let mut used_errors = BTreeSet::new();
     let mut failures = Vec::new();
@@ -233,9 +253,16 @@ fn hidden_failures<'a>(
         if declared.any(|it| is_declared(it, status, &lines, bug.as_ref())) {
             continue;
         }
-        let may_be_intended = program.host.kind == Some(ProgramKind::Service)
-            && connected.contains(&index)
-            && earlier().any(|(_, it)| is_recent(it) && may_disconnect(&it.fault.action));
+        let follows_fault =
+            earlier().any(|(_, fault)| is_recent(fault) && may_disconnect(&fault.fault.action));
+        let may_be_intended = match connected.contains(&index) {
+            true => {
+                follows_fault
+                    && (!is_explicitly_strict || program.host.kind == Some(ProgramKind::Service))
+            }
+            // Its server or peer may not have been up yet.
+            false => !is_explicitly_strict && clients.contains(&index),
+        };
         let blame = match bug.filter(|it| !is_ordered || !it.may_be_ordered()) {
             Some(ProgrammingError::Printed(text) | ProgrammingError::Signal(text)) => {
                 Blame::Bug(short(redaction.mask().apply(text).into(), ERROR_CHARS_MAX))

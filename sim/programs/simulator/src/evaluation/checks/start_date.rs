@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 use zabsim_engine::environment::external::ProgramEvent;
 use zabsim_engine::environment::host_event::HostEvent;
 use zabsim_engine::spec::Date;
+use zabsim_engine::spec::WarningKind;
 use zabsim_types::Time;
 
 /// Matches the errors of OpenSSL, GnuTLS, Go, Java, Node.js and rustls.
@@ -38,7 +39,12 @@ fn run(run: &Run<'_>) -> Results {
         );
         let last = run.outcome.report.timeline.last();
         let at = last.map_or(Time::ZERO, |entry| entry.at);
-        results.warnings.push(Warning::new(at, "zabsim", summary));
+        results.warnings.push(Warning::new(
+            WarningKind::Explanation,
+            at,
+            "zabsim",
+            summary,
+        ));
     }
     results
 }

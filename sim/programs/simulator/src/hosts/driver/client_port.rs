@@ -8,6 +8,7 @@ use crate::hosts::programs::Report;
 use std::time::Duration;
 use zabsim_engine::environment::external::ExternalInput;
 use zabsim_engine::faults::aimed::{Site, Trait};
+use zabsim_engine::spec::WarningKind;
 use zabsim_machine::{GatewayInput, HostId};
 
 impl Driver<'_> {
@@ -118,13 +119,16 @@ impl Driver<'_> {
         let has_pending_fin = connection.has_received_fin && connection.id.is_some();
         let oversized = connection.oversized_request.take();
         if let Some(problem) = connection.wire.take_problem() {
-            self.report(host, Report::Warning(problem.to_string()));
+            self.report(
+                host,
+                Report::Warning(WarningKind::Reaction, problem.to_string()),
+            );
         }
         // A client usually retries, and the size may differ each time.
         if let Some(warning) = oversized
             && !std::mem::replace(&mut self.instance(host).has_sent_oversized_request, true)
         {
-            self.report(host, Report::Warning(warning));
+            self.report(host, Report::Warning(WarningKind::Reaction, warning));
         }
         for output in outputs {
             self.hosts()

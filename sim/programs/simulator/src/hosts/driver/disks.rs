@@ -8,6 +8,7 @@ use super::{Driver, present};
 use crate::hosts::programs::Report;
 use zabsim_engine::environment::host_event::HostEvent;
 use zabsim_engine::faults::aimed::{Site, Trait};
+use zabsim_engine::spec::WarningKind;
 use zabsim_engine::spec::{Action, EventPattern};
 use zabsim_machine::HostId;
 use zabsim_programs::files::FileEvent;
@@ -132,7 +133,7 @@ impl Driver<'_> {
                     let warning = format!(
                         "`bit_rot` found no file with data whose name starts with {prefix:?}"
                     );
-                    self.report(host, Report::Warning(warning));
+                    self.report(host, Report::Warning(WarningKind::IdleFault, warning));
                 }
                 None => {}
             }

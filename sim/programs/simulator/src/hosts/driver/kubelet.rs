@@ -13,6 +13,7 @@ use zabsim_engine::environment::host_event::{HostEvent, READINESS_PROBE};
 use zabsim_engine::environment::server_process::NO_ROLE;
 use zabsim_engine::simulator::servers::backend::ServerBackend;
 use zabsim_engine::spec::Unsynced;
+use zabsim_engine::spec::WarningKind;
 use zabsim_machine::HostId;
 use zabsim_machine::supervisor::Input;
 use zabsim_programs::{LIVENESS, READINESS, STARTUP};
@@ -88,7 +89,10 @@ impl Driver<'_> {
             (_, Some(copy)) => {
                 self.report(
                     host,
-                    Report::Warning(format!("its {name} probe restarted it")),
+                    Report::Warning(
+                        WarningKind::Reaction,
+                        format!("its {name} probe restarted it"),
+                    ),
                 );
                 self.supervise(Input::Condemn(copy));
             }

@@ -9,6 +9,7 @@ use crate::hosts::{Effect, HostResources, Hosts, Preloads};
 use crate::spec::programs::ProgramSpec;
 use zabsim_engine::environment::external::ExternalInput;
 use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::spec::WarningKind;
 use zabsim_machine::{HostId, supervisor};
 use zabsim_programs::{Event as GuestEvent, Output};
 use zabsim_types::Error;
@@ -56,13 +57,13 @@ impl Driver<'_> {
                 let warning = "not restarted, because faults ended before its turn";
                 self.report(
                     self.simulator.servers.len() + copy,
-                    Report::Warning(warning.into()),
+                    Report::Warning(WarningKind::IdleFault, warning.into()),
                 );
             }
         }
         self.heal_preemptions();
         for (host, warning) in self.hosts().file_races() {
-            self.report(host, Report::Warning(warning));
+            self.report(host, Report::Warning(WarningKind::RealFiles, warning));
         }
         for host in self.hosts().program_hosts() {
             let reports = self.hosts().final_reports(now, host, is_cut_short);
@@ -100,7 +101,12 @@ impl Driver<'_> {
                 let input = ExternalInput::Program(self.hosts().program_id(host), event);
                 self.submit_input(input);
             }
-            Report::Warning(warning) => {
+            Report::Warning(kind, warning) => {
+                self.simulator
+                    .recorder
+                    .trace()
+                    .capture
+                    .update(|captured| captured.warnings.insert(kind));
                 if let Some(event) = self.instance(host).admit_warning(warning) {
                     self.report(host, event);
                 }

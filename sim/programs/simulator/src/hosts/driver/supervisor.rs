@@ -7,6 +7,7 @@ use zabsim_engine::environment::external::{ProgramEnd, ProgramEvent};
 use zabsim_engine::environment::host_event::{HostEvent, HostOrder, NetworkOrder};
 use zabsim_engine::faults::aimed::Usage;
 use zabsim_engine::spec::Unsynced;
+use zabsim_engine::spec::WarningKind;
 use zabsim_machine::HostId;
 use zabsim_machine::supervisor::{Effect, Input, Progress};
 use zabsim_programs::machine_problem;
@@ -53,7 +54,10 @@ impl Driver<'_> {
                 Effect::AllReady => self.report(host, HostEvent::AllReady),
                 Effect::NeverReady => {
                     self.report(host, HostEvent::NeverReady);
-                    let of_pod = self.hosts().describe_unready_pod(host).map(Report::Warning);
+                    let of_pod = self
+                        .hosts()
+                        .describe_unready_pod(host)
+                        .map(|text| Report::Warning(WarningKind::Explanation, text));
                     if let Some(warning) = self.instance(host).explain_unreadiness().or(of_pod) {
                         self.report(host, warning);
                     }

@@ -6,6 +6,7 @@ use crate::spec::programs::ProgramSpec;
 use crate::spec::{Expectation, ProgramKind, Readiness};
 use std::collections::BTreeSet;
 use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::spec::WarningKind;
 use zabsim_machine::HostId;
 use zabsim_machine::supervisor::Goal;
 use zabsim_types::Time;
@@ -13,15 +14,18 @@ use zabsim_types::Time;
 impl Instance {
     /// Explains why the copy never became ready, if its sign of readiness allows that.
     pub(crate) fn explain_unreadiness(&self) -> Option<Report> {
-        Some(Report::Warning(match self.options.ready.as_ref()? {
-            Readiness::Port(port) => format!("nothing listened on port {port}"),
-            Readiness::Exit => "it did not exit with code 0".into(),
-            Readiness::Command { .. } => {
-                let output = zabsim_types::text::quoted(&self.health.last_failure());
-                format!("its health check never succeeded, and last printed {output}")
-            }
-            _ => return None,
-        }))
+        Some(Report::Warning(
+            WarningKind::Explanation,
+            match self.options.ready.as_ref()? {
+                Readiness::Port(port) => format!("nothing listened on port {port}"),
+                Readiness::Exit => "it did not exit with code 0".into(),
+                Readiness::Command { .. } => {
+                    let output = zabsim_types::text::quoted(&self.health.last_failure());
+                    format!("its health check never succeeded, and last printed {output}")
+                }
+                _ => return None,
+            },
+        ))
     }
 }
 
@@ -70,12 +74,12 @@ impl Hosts {
         }));
         if unmet == Some(Goal::Check) && has_writers {
             let hint = "if it waits for a writer to stop, give that program `kind = \"workload\"`";
-            reports.push(Report::Warning(hint.into()));
+            reports.push(Report::Warning(WarningKind::Explanation, hint.into()));
         }
         reports.extend(
             of_pod
                 .filter(|_| unmet == Some(Goal::Service))
-                .map(Report::Warning),
+                .map(|text| Report::Warning(WarningKind::Explanation, text)),
         );
         reports.extend(outage.map(Report::from));
         if has_had_time {
@@ -84,10 +88,15 @@ impl Hosts {
                     .traffic
                     .warnings(&name, &served)
                     .into_iter()
-                    .map(Report::Warning),
+                    .map(|text| Report::Warning(WarningKind::Unreachable, text)),
             );
         }
-        reports.extend(instance.late_warnings.drain(..).map(Report::Warning));
+        reports.extend(
+            instance
+                .late_warnings
+                .drain(..)
+                .map(|text| Report::Warning(WarningKind::IdleFault, text)),
+        );
         reports
     }
 

@@ -9,6 +9,7 @@ use zabsim_engine::environment::network::Net;
 use zabsim_engine::environment::server_process::ServerProcess;
 use zabsim_engine::simulator::clients::Clients;
 use zabsim_engine::spec::Ensemble;
+use zabsim_engine::spec::WarningKind;
 use zabsim_machine::{GatewayInput, GatewayOutput, HostId};
 use zabsim_types::text::duration;
 use zabsim_types::{ServerFrame, ServerId, Time};
@@ -106,9 +107,10 @@ impl Hosts {
             let [requested, granted] =
                 [requested, granted].map(|ms| duration(u64::from(ms) * 1_000));
             let hint = "servers grant 2 to 20 ticks, so set `tick` as in production";
-            reports.push(Report::Warning(format!(
-                "the session timeout of {requested} was clamped to {granted}; {hint}"
-            )));
+            reports.push(Report::Warning(
+                WarningKind::Reaction,
+                format!("the session timeout of {requested} was clamped to {granted}; {hint}"),
+            ));
         }
         connection.receive(
             output,

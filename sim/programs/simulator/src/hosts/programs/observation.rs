@@ -5,6 +5,7 @@ use crate::hosts::{Effect, Hosts};
 use crate::spec::Readiness;
 use zabsim_engine::environment::external::ProgramEvent;
 use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::spec::WarningKind;
 use zabsim_machine::{Delivery, Flow, HostId};
 use zabsim_programs::{Control, Event as GuestEvent, Input, Output};
 use zabsim_types::Time;
@@ -38,7 +39,7 @@ impl Hosts {
                     let other = &self.names[other];
                     let warning =
                         format!("port {port} is in use by {other}, so Linux might refuse it");
-                    reports.push(Report::Warning(warning));
+                    reports.push(Report::Warning(WarningKind::Simulation, warning));
                 }
                 if self.instance(host).traffic.ports.insert(*port) {
                     reports.push(HostEvent::Listening(*port).into());
@@ -69,16 +70,16 @@ impl Hosts {
             Effect::Event(GuestEvent::Unsupported { call }) => {
                 let warning =
                     format!("the system call {call} is not simulated, and returned an error");
-                reports.push(Report::Warning(warning));
+                reports.push(Report::Warning(WarningKind::Simulation, warning));
             }
             Effect::Event(GuestEvent::WroteOutside { path }) => {
                 let path = String::from_utf8_lossy(path);
                 let warning =
                     format!("wrote to {path}, which is outside the host and outlasts the run");
-                reports.push(Report::Warning(warning));
+                reports.push(Report::Warning(WarningKind::RealFiles, warning));
             }
             Effect::Event(GuestEvent::Warning { message }) => {
-                reports.push(Report::Warning(message.clone()))
+                reports.push(Report::Warning(WarningKind::Simulation, message.clone()))
             }
             _ => {}
         }

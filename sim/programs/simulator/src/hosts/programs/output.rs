@@ -8,6 +8,7 @@ use crate::spec::{Expectation, Readiness};
 use zabsim_engine::environment::external::ProgramEvent;
 use zabsim_engine::environment::host_event::HostEvent;
 use zabsim_engine::faults::aimed::Site;
+use zabsim_engine::spec::WarningKind;
 use zabsim_engine::spec::lines::{is_progress_report, plain_line, without_escapes};
 use zabsim_machine::HostId;
 use zabsim_properties::assertions::is_setup_complete;
@@ -217,7 +218,7 @@ impl Instance {
     pub(crate) fn check_unfinished_claim(&self, idle_us: u64, line: &str) -> Option<Report> {
         let warning = "a claim was not checked, because its line has no newline";
         (idle_us >= LINE_IDLE_US && self.claims.starts_claim(line))
-            .then(|| Report::Warning(warning.into()))
+            .then(|| Report::Warning(WarningKind::UnfinishedClaim, warning.into()))
     }
 
     /// Reports the unfinished lines at the end of the run, and warns if expected output is missing.
@@ -230,13 +231,17 @@ impl Instance {
             && options.expectations.iter().any(forbids_line)
         {
             let reason = "`never_prints` cannot see output that is not flushed";
-            reports.push(Report::Warning(format!("{name} printed nothing; {reason}")));
+            reports.push(Report::Warning(
+                WarningKind::Silence,
+                format!("{name} printed nothing; {reason}"),
+            ));
         }
         for (stream, path) in log_streams(options) {
             if !self.line_buffers.was_written(stream) {
-                reports.push(Report::Warning(format!(
-                    "wrote nothing to its log file {path}"
-                )));
+                reports.push(Report::Warning(
+                    WarningKind::Silence,
+                    format!("wrote nothing to its log file {path}"),
+                ));
             }
         }
         reports

@@ -4,6 +4,7 @@ use super::Instance;
 use zabsim_engine::environment::external::ProgramEvent;
 use zabsim_engine::environment::host_event::HostEvent;
 use zabsim_engine::faults::aimed::Site;
+use zabsim_engine::spec::WarningKind;
 
 /// Maximum number of warnings about one host.
 const WARNINGS_MAX: usize = 20;
@@ -13,7 +14,7 @@ pub(crate) enum Report {
     /// An event to record as an input.
     Event(ProgramEvent),
     /// A warning, which is recorded only once.
-    Warning(String),
+    Warning(WarningKind, String),
     /// A note for the timeline.
     Note(String),
     /// The run must halt for this reason, because zabsim cannot simulate the program further.

@@ -83,7 +83,8 @@ pub(crate) fn tap_files(host: &mut Host, options: &HostOptions, placeholders: &P
     // Probes report their results directly.
     files.resize(FIRST_POLL + options.claims.len(), "/dev/null".into());
     let first_log = FIRST_TAPPED_STREAM + files.len() as u32;
-    host.options.first_log_stream = (!options.logs_ignore_full_disk).then_some(first_log);
+    host.options.first_log_stream = (!options.has_former_rules).then_some(first_log);
+    host.options.yields_busy_waits = !options.has_former_rules;
     files.extend(options.logs.iter().map(|log| placeholders.expand(log)));
     let directory = host.options.image().map_or(HOST_DIRECTORY.into(), |it| {
         String::from_utf8_lossy(&it.directory)

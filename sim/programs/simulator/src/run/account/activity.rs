@@ -5,10 +5,12 @@ use crate::evaluation::checks::is_property;
 use crate::evaluation::index::programs::ProgramEvents;
 use crate::spec::programs::ProgramSpec;
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use zabsim_engine::account::Activity;
 use zabsim_engine::environment::external::ProgramEvent;
 use zabsim_engine::spec::InferredProperty;
 use zabsim_types::run::RunReport;
+use zabsim_types::{ErrorCode, Op};
 use zabsim_types::{HistoryEvent, HistoryKind, Time};
 
 /// Examines a run. `is_tested` selects the programs for which faults count.
@@ -43,6 +45,8 @@ pub(super) fn activity_of(
             *activity.faults.entry(kind).or_default() += 1;
         }
     }
+    activity.has_operations = report.client_ops.answered() > 0;
+    activity.has_only_rejected_writes = has_only_rejected_writes(history);
     let inferred = inputs.inference().into_iter().flat_map(|it| &it.properties);
     activity.inferred = inferred.map(InferredProperty::name).collect();
     for check in report
@@ -62,4 +66,27 @@ pub(super) fn activity_of(
         activity.examined.insert("claims".into(), claims as u64);
     }
     activity
+}
+
+/// A node that exists already does not count, because its creation has had the intended result.
+fn has_only_rejected_writes(history: &[HistoryEvent]) -> bool {
+    let (mut writes, mut has_rejection) = (BTreeSet::new(), false);
+    for event in history {
+        match &event.kind {
+            HistoryKind::Invoke { id, request }
+                if request.is_update() && *request != Op::CloseSession =>
+            {
+                _ = writes.insert(id)
+            }
+            HistoryKind::Ok { id, .. }
+            | HistoryKind::Fail {
+                id,
+                error: ErrorCode::NodeExists,
+                ..
+            } if writes.contains(id) => return false,
+            HistoryKind::Fail { id, .. } => has_rejection |= writes.contains(id),
+            _ => {}
+        }
+    }
+    has_rejection
 }

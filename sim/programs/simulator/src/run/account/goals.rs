@@ -10,6 +10,8 @@ use std::collections::BTreeSet;
 use zabsim_engine::account::{Activity, Gap, Severity};
 use zabsim_engine::environment::external::RecordedInputs;
 use zabsim_engine::spec::Plan;
+use zabsim_engine::spec::WarningKind;
+use zabsim_engine::spec::limits::Captured;
 use zabsim_types::HistoryEvent;
 use zabsim_types::cause::{Cause, Code};
 use zabsim_types::run::RunReport;
@@ -25,6 +27,10 @@ pub struct TestSetup<'a> {
     pub has_servers: bool,
     /// Whether the test asks for the profile without faults, and scripts none either.
     pub is_calm: bool,
+    /// Whether the test has random or scripted faults, or requires some with `strict = true`.
+    pub asks_for_faults: bool,
+    /// Whether the test requires a connection with `strict = true`.
+    pub asks_for_connection: bool,
     /// Whether the test has a requirement that is not a property of a program, such as `held`.
     pub has_requirements: bool,
 }
@@ -51,12 +57,20 @@ enum Kind {
     Connection,
     /// Only the journals of earlier releases have missed this goal. Their runs inferred nothing.
     Released,
-    /// A program claims something, or evaluates an assertion of an SDK.
+    /// A declared or inferred property examines something, or the checks see a client.
     AnyProperty,
     /// Like `AnyProperty`, for a test that requires only progress.
     SafetyProperty,
     /// A fault hits a running program.
     Fault,
+    /// The run has no warning of this kind.
+    NoWarning(WarningKind),
+    /// Like `Progress`, for programs that must keep running and get the servers' addresses.
+    Use,
+    /// A write succeeds, if the programs send any and have no other result.
+    Write,
+    /// A built-in client gets a response.
+    Operation,
 }
 
 impl TestSetup<'_> {
@@ -90,26 +104,46 @@ impl TestSetup<'_> {
         goals
     }
 
-    /// Lists the goals that any test of programs has, without declaring them.
+    /// Lists the goals that any test has, without declaring them.
     pub fn implied_goals(&self) -> Vec<Goal> {
         let mut goals = Vec::new();
-        if self.programs.is_empty() {
-            return goals;
-        }
+        let names_servers = |program: &ProgramSpec| {
+            let mut words =
+                (program.run.iter()).chain(program.environment.iter().map(|(_, value)| value));
+            words.any(|word| word.contains("{servers}"))
+        };
         let mut add = |kind: Kind, code, problem: &str, hint: &str| {
             let gap = Gap {
-                cause: Cause::new(code),
+                cause: match kind {
+                    Kind::NoWarning(_) => Cause::new(code).with("problem", problem),
+                    _ => Cause::new(code),
+                },
                 problem: problem.to_string(),
                 hint: hint.to_string(),
                 severity: match kind {
                     Kind::Progress => Severity::Error,
                     Kind::SafetyProperty => Severity::Note,
+                    Kind::Connection if !self.asks_for_connection => Severity::Note,
+                    Kind::Fault if !self.asks_for_faults => Severity::Note,
+                    Kind::AnyProperty if !self.asks_for_faults || self.is_calm => Severity::Note,
                     _ => Severity::Warning,
                 },
-                depends_on_seed: matches!(kind, Kind::Fault),
+                depends_on_seed: !self.asks_for_connection
+                    || !matches!(kind, Kind::Progress | Kind::Connection),
             };
             goals.push(Goal { kind, gap });
         };
+        if self.programs.is_empty() {
+            if self.has_built_in_clients {
+                add(
+                    Kind::Operation,
+                    Code::NoOperation,
+                    "no client got a response, so no operation was checked",
+                    "add a [[workload]] or an [[op]], or set `clients = 0` to check only the servers",
+                );
+            }
+            return goals;
+        }
         // A program that must finish or become ready is tested even if it connects to nothing.
         let has_target = |it: &ProgramSpec| it.host.kind.is_some() || it.host.ready.is_some();
         let has_other_test = self.has_built_in_clients || self.has_requirements;
@@ -158,6 +192,28 @@ impl TestSetup<'_> {
                 "add a claim, a history or a check command (docs/guides/properties.md)",
             );
         }
+        add(
+            Kind::Write,
+            Code::NoOperation,
+            "ZooKeeper rejected every write of the programs",
+            "see the errors with `zabsim run -v`, and create the parents of their nodes",
+        );
+        if self.has_servers
+            && !has_other_test
+            && self.programs.iter().any(has_target)
+            && self.programs.iter().any(names_servers)
+        {
+            add(
+                Kind::Use,
+                Code::NoProgress,
+                "no program used the servers' addresses that it got, made a claim or finished",
+                "see what the programs wait for with `zabsim run -v`, or test without servers",
+            );
+        }
+        for kind in WarningKind::DOUBTS {
+            let (problem, hint) = kind.doubt().expect("only doubts are listed");
+            add(Kind::NoWarning(kind), Code::Doubt, problem, hint);
+        }
         goals
     }
 
@@ -167,6 +223,7 @@ impl TestSetup<'_> {
         plan: &Plan,
         run @ (report, _): (&RunReport, &[HistoryEvent]),
         inputs: Option<&RecordedInputs>,
+        captured: &Captured,
     ) -> Option<Activity> {
         let inputs = inputs.filter(|_| !self.programs.is_empty())?;
         // A test function that must finish is the test. The other programs only support it.
@@ -177,7 +234,16 @@ impl TestSetup<'_> {
         let has_test = self.programs.iter().any(is_test);
         let is_tested = |program: &ProgramSpec| !has_test || is_test(program);
         let events = ProgramEvents::of(self.programs, plan, report, inputs);
-        Some(activity_of(&events, is_tested, run))
+        let mut activity = activity_of(&events, is_tested, run);
+        activity.warnings.clone_from(&captured.warnings);
+        let has_skipped_fault = report.refused.iter().any(|refused| !refused.generated);
+        (activity.warnings).extend(has_skipped_fault.then_some(WarningKind::IdleFault));
+        let has_unknown_name = !captured.unknown_names.is_empty();
+        (activity.warnings).extend(has_unknown_name.then_some(WarningKind::Unreachable));
+        if !activity.connected.is_empty() || !self.has_servers {
+            activity.warnings.remove(&WarningKind::Unreachable);
+        }
+        Some(activity)
     }
 }
 
@@ -218,13 +284,25 @@ pub fn missed_goals<'a>(
     let is_missed = |goal: &&Goal| match (&goal.kind, activity) {
         (Kind::Claim(claim), _) => unclaimed.contains(claim),
         (Kind::Property(check), _) => !report.has_examined(check.name()),
+        (Kind::Operation, _) => report.client_ops.answered() == 0,
         (Kind::OptionalClaim | Kind::Released, _) | (_, None) => false,
-        (Kind::Progress, Some(seen)) => {
+        (Kind::Progress | Kind::Use, Some(seen)) => {
             seen.connected.is_empty() && !seen.has_examined() && !seen.has_finished
         }
         (Kind::Connection, Some(seen)) => seen.connected.is_empty(),
-        (Kind::AnyProperty, Some(seen)) => !seen.has_examined(),
-        (Kind::SafetyProperty, Some(seen)) => !seen.has_claims_or_assertions(),
+        (Kind::AnyProperty, Some(seen)) => {
+            !seen.has_examined()
+                && !seen.has_operations
+                && seen.connected.is_empty()
+                && seen.inferred.is_empty()
+        }
+        (Kind::SafetyProperty, Some(seen)) => {
+            !seen.has_claims_or_assertions() && !seen.has_operations
+        }
+        (Kind::NoWarning(kind), Some(seen)) => seen.warnings.contains(kind),
+        (Kind::Write, Some(seen)) => {
+            seen.has_only_rejected_writes && !seen.has_examined() && !seen.has_finished
+        }
         (Kind::Fault, Some(seen)) => seen.faults.is_empty(),
     };
     goals.filter(is_missed).collect()

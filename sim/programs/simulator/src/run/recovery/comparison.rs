@@ -1,6 +1,7 @@
 //! Compares a run with its control runs, and confirms each suspicion with a continuation.
 
 use super::control::Control;
+use super::control::unchecked;
 use super::execution::{Executor, Schedule};
 use super::observation::Observation;
 use super::requirements;
@@ -10,6 +11,7 @@ use crate::evaluation::accept::losses;
 use crate::evaluation::behavior::departures::{Dumps, Habits};
 use crate::evaluation::final_state::Examiner;
 use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::Blocker;
 use zabsim_engine::spec::{
     Continuation, HintLevel, Inference, InferredProperty, Loss, Omission, Signal,
 };
@@ -27,6 +29,8 @@ pub struct Comparison<'a> {
     pub(super) executor: Executor<'a>,
     pub(super) seed: u64,
     pub(super) seen: Observation,
+    /// Without this, lost output, an early exit and a blocker give only a warning.
+    pub(in crate::run) is_strict: bool,
 }
 
 impl Comparison<'_> {
@@ -37,7 +41,11 @@ impl Comparison<'_> {
             && self.seen.lifetime_us() >= LIFETIME_US_MIN
         {
             let mut found = Inference::default();
-            found.obstacle = self.try_to_compare(&mut found, outcome, dumps).err();
+            match self.try_to_compare(&mut found, outcome, dumps) {
+                Ok(()) => {}
+                Err(blocker) if self.is_strict => found.blocker = Some(blocker),
+                Err(blocker) => found.obstacle = blocker.message.lines().next().map(String::from),
+            }
             let lost = found.losses.iter().map(|loss| loss.property.name());
             for name in lost.chain(found.accepted.iter().map(|loss| loss.property.clone())) {
                 found.unchecked.remove(&name);
@@ -61,10 +69,33 @@ impl Comparison<'_> {
     }
 
     /// Returns those of `properties` that the scenario requires, at its levels.
-    pub(super) fn required(&self, mut properties: Vec<InferredProperty>) -> Vec<InferredProperty> {
+    pub(super) fn required(&self, properties: Vec<InferredProperty>) -> Vec<InferredProperty> {
         let Executor { programs, held, .. } = &self.executor;
-        requirements::apply_settings(&mut properties, programs, held);
+        let mut properties = self.with_levels(properties);
+        properties.retain(|property| !requirements::is_declared(property, programs, held));
         properties
+    }
+
+    /// Like [`Self::required`], but keeps those that the scenario declares itself.
+    pub(super) fn with_levels(
+        &self,
+        mut properties: Vec<InferredProperty>,
+    ) -> Vec<InferredProperty> {
+        requirements::apply_settings(&mut properties, &self.executor.programs, self.is_strict);
+        properties
+    }
+
+    /// Returns those of `properties` that can confirm `suspicion`. A declared deadline applies only
+    /// after the faults, so it does not replace a takeover.
+    fn required_for(
+        &self,
+        suspicion: &Suspicion,
+        properties: Vec<InferredProperty>,
+    ) -> Vec<InferredProperty> {
+        match suspicion.is_takeover {
+            true => self.with_levels(properties),
+            false => self.required(properties),
+        }
     }
 
     fn try_to_compare(
@@ -72,12 +103,13 @@ impl Comparison<'_> {
         found: &mut Inference,
         outcome: &mut RunOutcome,
         dumps: Option<&Dumps>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Blocker> {
         if let Some(name) = requirements::lost_program(&self.executor, outcome) {
-            return Err(format!(
+            found.obstacle = Some(format!(
                 "recovery was not checked, because an accepted failure ended {name}; \
                  set `restart` to check it"
             ));
+            return Ok(());
         }
         let control = Control::new(&self.executor, 0).steady_state()?;
         found.properties = self.required(control.properties.clone());
@@ -103,6 +135,12 @@ impl Comparison<'_> {
                 self.pursue(suspicion, found, outcome)?;
             }
             if found.has_failed() {
+                return Ok(());
+            }
+        }
+        for suspicion in self.takeovers(&control) {
+            self.pursue(suspicion, found, outcome)?;
+            if found.has_failed() {
                 break;
             }
         }
@@ -116,11 +154,15 @@ impl Comparison<'_> {
         mut suspicion: Suspicion,
         found: &mut Inference,
         outcome: &mut RunOutcome,
-    ) -> Result<(), String> {
+    ) -> Result<(), Blocker> {
         let Some((continued, seen)) = self.confirm(&mut suspicion, found)? else {
             return Ok(());
         };
-        if !self.must_recover(&continued) {
+        let must_recover = match suspicion.is_takeover {
+            true => seen.killed.is_some(),
+            false => self.must_recover(&continued),
+        };
+        if !must_recover {
             return Ok(());
         }
         let mut losses = seen.losses(&suspicion);
@@ -151,12 +193,13 @@ impl Comparison<'_> {
             known,
             entries,
         ));
-        if has_error(&losses) {
+        if has_error(&losses) || suspicion.is_broken_by(&continued) {
             found.departures = departures;
             found.losses = losses;
             found.continuation = Some(Continuation {
                 skips_faults_from: suspicion.skips_faults.then_some(suspicion.at),
                 end: seen.end,
+                killed: seen.killed.map(|(_, copy)| copy),
             });
             if suspicion.skips_faults {
                 mark_unobserved(found, &seen);
@@ -181,11 +224,12 @@ impl Comparison<'_> {
         &self,
         suspicion: &mut Suspicion,
         found: &mut Inference,
-    ) -> Result<Option<(RunOutcome, Observation)>, String> {
+    ) -> Result<Option<(RunOutcome, Observation)>, Blocker> {
         let control = Control::new(&self.executor, suspicion.patience_us());
         // If the control run is known, the probe is needed only if that changes the suspects. The
         // report would otherwise depend on the runs that came before.
-        let known = (control.known_state()).map(|state| self.required(state.properties));
+        let known =
+            (control.known_state()).map(|state| self.required_for(suspicion, state.properties));
         let is_settled = |lasting: &Vec<InferredProperty>| {
             let mut restricted = suspicion.clone();
             restricted.restrict_to(lasting, Vec::new());
@@ -195,8 +239,13 @@ impl Comparison<'_> {
         };
         if !known.as_ref().is_some_and(is_settled) {
             let probe = self.execute_continuation(suspicion, PROBE_US, found);
-            if probe.is_ok_and(|(_, seen)| seen.losses(suspicion).is_empty()) {
-                return Ok(None);
+            if let Ok((continued, seen)) = probe {
+                if suspicion.is_broken_by(&continued) {
+                    return Ok(Some((continued, seen)));
+                }
+                if seen.losses(suspicion).is_empty() {
+                    return Ok(None);
+                }
             }
         }
         let limit_us = self.settle(suspicion, found)?;
@@ -213,7 +262,7 @@ impl Comparison<'_> {
         &self,
         suspicion: &mut Suspicion,
         found: &mut Inference,
-    ) -> Result<u64, String> {
+    ) -> Result<u64, Blocker> {
         let mut limit_us = suspicion.patience_us();
         self.restrict(suspicion, &Control::new(&self.executor, limit_us), found)?;
         // The long run can raise a level, for example because it sees a rare notification recur.
@@ -230,11 +279,12 @@ impl Comparison<'_> {
         suspicion: &mut Suspicion,
         control: &Control<'_>,
         found: &mut Inference,
-    ) -> Result<(), String> {
+    ) -> Result<(), Blocker> {
         let lasting = control.steady_state()?.properties;
         let jobs = lasting.iter().filter(|it| it.signal == Signal::Completion);
         let jobs = jobs.map(|job| job.subject.clone()).collect();
-        for (name, omission) in suspicion.restrict_to(&self.required(lasting), jobs) {
+        let lasting = self.required_for(suspicion, lasting);
+        for (name, omission) in suspicion.restrict_to(&lasting, jobs) {
             found
                 .unchecked
                 .entry(name)
@@ -258,7 +308,7 @@ impl Comparison<'_> {
         suspicion: &Suspicion,
         limit_us: u64,
         found: &mut Inference,
-    ) -> Result<(RunOutcome, Observation), String> {
+    ) -> Result<(RunOutcome, Observation), Blocker> {
         let schedule = Schedule::Continuation {
             suspicion: suspicion.clone(),
             limit_us,
@@ -266,11 +316,11 @@ impl Comparison<'_> {
         let (outcome, seen) = (self.executor).execute(self.executor.plan, self.seed, schedule);
         let report = &outcome.report;
         let Some(seen) = seen.filter(|_| report.verdict != Verdict::Undecided) else {
-            return Err(format!(
+            return Err(unchecked(format!(
                 "{} may be lost, but the run cannot continue for long enough to confirm that: {}",
                 suspicion.properties[0].name(),
                 (report.violation.as_ref()).map_or("it ends early", |it| &it.message)
-            ));
+            )));
         };
         for suspect in suspicion
             .properties
@@ -313,7 +363,8 @@ fn are_alike(one: &InferredProperty, other: &InferredProperty) -> bool {
 /// Marks exactly those properties as unchecked that `seen` does not show after its faults.
 fn mark_unobserved(found: &mut Inference, seen: &Observation) {
     let properties = found.properties.iter();
-    let unobserved = properties.filter(|property| !seen.has_held_after(property, seen.healed));
+    let unobserved = properties
+        .filter(|property| !seen.has_held_after(property, seen.start_of_recovery(seen.healed)));
     found.unchecked = unobserved
         .map(|property| (property.name(), Omission::NotDue))
         .collect();

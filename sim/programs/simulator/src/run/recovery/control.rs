@@ -9,15 +9,22 @@ use super::shared_controls::SharedControls;
 use super::steady_state::{ControlResult, SteadyState, infer};
 use crate::evaluation::behavior::Examination;
 use crate::evaluation::check::Requirements;
+use crate::evaluation::checks::programming_error::is_programming_error;
 use crate::evaluation::final_state::Examiner;
 use crate::evaluation::{Evaluation, apply, checks};
 use crate::hosts::Preloads;
 use crate::run::extra_runs::ExtraRuns;
 use crate::run::preloading;
 use crate::spec::Expectation;
+use crate::spec::ProgramKind;
 use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::Blocker;
 use zabsim_engine::spec::{Action, Plan};
 use zabsim_types::run::Verdict;
+use zabsim_types::{
+    cause::{Cause, Code},
+    run::CheckKind,
+};
 
 /// The seeds of the short and the long control run. Neither has random preemptions. They differ, so
 /// that the long run does not confirm an accident of the short one.
@@ -141,7 +148,24 @@ impl<'a> Control<'a> {
             Examiner::default(),
         );
         let report = &outcome.report;
-        if let Some(seen) = seen.filter(|_| report.verdict == Verdict::Pass) {
+        let cause = report.cause().unwrap_or_default();
+        // A job may assert that it has seen the scripted faults.
+        let needs_script = self
+            .executor
+            .plan
+            .faults
+            .iter()
+            .any(|fault| !fault.generated)
+            && report.violates(CheckKind::Program)
+            && !cause
+                .fields
+                .get("error")
+                .is_some_and(|error| is_programming_error(error))
+            && programs.iter().any(|program| {
+                program.host.kind == Some(ProgramKind::Job)
+                    && cause.fields.get("program") == Some(&program.name)
+            });
+        if let Some(seen) = seen.filter(|_| report.verdict == Verdict::Pass || needs_script) {
             let evaluation = Evaluation::of(outcome);
             let dumps = (self.extension_us > 0)
                 .then(|| evaluation.processes.dump())
@@ -152,17 +176,39 @@ impl<'a> Control<'a> {
                 properties: infer(seen, self.extension_us > 0),
                 threads: seen.lasting_threads(),
                 successes: seen.successes(),
+                contenders: seen.contenders(),
+                rare_intervals: seen.rare_intervals(),
             });
         }
-        let reason = report
-            .violation
-            .as_ref()
-            .map(|it| it.message.lines().next());
-        Err(format!(
-            "recovery was not checked, because a run without faults ends as {} after {} s: {}",
-            report.verdict.word(),
-            report.virtual_ms / 1_000,
-            reason.flatten().unwrap_or("the programs did not start")
-        ))
+        let (seconds, violation) = (report.virtual_ms / 1_000, report.violation.as_ref());
+        let reason = violation.and_then(|violation| violation.message.lines().next());
+        let reason = reason.unwrap_or("the programs did not start");
+        Err(match report.verdict {
+            Verdict::Pass | Verdict::Undecided => unchecked(format!(
+                "recovery was not checked, because a run without faults ends after {seconds} s: {reason}"
+            )),
+            verdict => Blocker {
+                verdict,
+                cause: (cause.fields.iter()).fold(
+                    Cause::new(Code::FailsWithoutFaults).with("code", cause.code.name()),
+                    |all, (key, value)| all.with(key, value),
+                ),
+                message: format!(
+                    "a run without faults ends as {} after {seconds} s: {reason}\n\
+                     hint: to see that run, remove the faults and set `duration = \"{seconds}s\"`",
+                    verdict.word()
+                ),
+            },
+        })
+    }
+}
+
+/// Returns the blocker of a run that zabsim could not simulate for long enough.
+pub(super) fn unchecked(problem: String) -> Blocker {
+    Blocker {
+        verdict: Verdict::Undecided,
+        cause: Cause::new(Code::RecoveryUnchecked),
+        message: problem
+            + "\nhint: make the programs do less work per second, or set `strict = false`",
     }
 }

@@ -13,6 +13,9 @@ const TAKEOVER_PERCENT: u64 = 25;
 impl Observation {
     /// Whether the work of some copies has stopped only because it has moved to others.
     pub(super) fn has_moved(&self, property: &InferredProperty) -> bool {
+        if property.signal == Signal::Output && self.has_successor(&property.subject) {
+            return true;
+        }
         if property.signal != Signal::Thread && !property.is_by_copy() {
             return false;
         }
@@ -46,8 +49,39 @@ impl Observation {
         100 * events >= required.sum() || have_other_roles()
     }
 
+    /// Whether the hosts now print a new line that has most words of `line`. Such a line usually
+    /// names the holder of a role that has moved.
+    fn has_successor(&self, line: &str) -> bool {
+        let words = Vec::from_iter(line.split(' '));
+        let is_similar = |other: &str| {
+            let same = other
+                .split(' ')
+                .zip(&words)
+                .filter(|(one, other)| one == *other);
+            other != line
+                && other.split(' ').count() == words.len()
+                && 2 * same.count() >= words.len()
+        };
+        let first_fault = self
+            .faults
+            .iter()
+            .map(|fault| fault.0)
+            .min()
+            .unwrap_or(self.healed);
+        let recently = self.healed.plus(self.end.since(self.healed) / 3);
+        self.hosts.len() > 1
+            && self.series.iter().any(|((signal, other), series)| {
+                let mut times = series.sightings.iter().map(|sighting| sighting.period.0);
+                *signal == Signal::Output
+                    && is_similar(other)
+                    && times.clone().all(|at| at > first_fault)
+                    && times.any(|at| at > recently)
+            })
+    }
+
     /// Returns the kinds of roles of which `host` has none although there are enough for all copies,
-    /// or has all of several. All claims are one kind, and so are the ephemeral children of a node.
+    /// or has all of several. All claims are one kind, and so are the ephemeral children of a node
+    /// and the assignments below one top directory.
     pub(super) fn exceptional_roles(&self, host: usize) -> BTreeSet<ExceptionalRole> {
         let program = &self.hosts[host].program;
         let mut kinds = BTreeMap::<&str, BTreeMap<usize, bool>>::new();
@@ -70,6 +104,14 @@ impl Observation {
                         .or_default() |= role.host == host;
                 }
             }
+        }
+        for (kind, hosts) in &self.assignments {
+            let own = hosts
+                .iter()
+                .filter(|other| self.hosts[**other].program == *program);
+            // No member of a series has such a high number.
+            let roles = (0..usize::MAX).rev().zip(own.map(|other| *other == host));
+            kinds.entry(kind).or_default().extend(roles);
         }
         let copies = self.copies_of(slice::from_ref(program)).count();
         let exceptions = kinds.into_iter().filter_map(|(kind, roles)| {

@@ -2,6 +2,7 @@
 
 use super::observation::Observation;
 use super::suspicion::{Suspicion, patience_us};
+use super::takeover;
 use crate::hosts::{Hosts, Preloads};
 use crate::run::context::RunContext;
 use crate::run::live::Live;
@@ -69,6 +70,12 @@ impl Schedule {
                 _ => None,
             },
             is_rehearsal: false,
+            waits_for_jobs: match &self {
+                Schedule::Control { .. } => false,
+                Schedule::Continuation { suspicion, .. } => !suspicion.is_takeover,
+                Schedule::Replay(saved) => saved.killed.is_none(),
+                Schedule::Ordinary { .. } => true,
+            },
             is_complete: matches!(self, Schedule::Ordinary { .. }),
             preloads,
             unstartable: match &self {
@@ -102,15 +109,28 @@ impl Schedule {
             Schedule::Control { extension_us } => {
                 return observe_at(live, live.now().plus(extension_us));
             }
-            Schedule::Replay(it) => return observe_at(live, it.end),
+            Schedule::Replay(saved) => {
+                let killed = saved.killed.map(|copy| takeover::kill(live, copy));
+                return Observation {
+                    killed,
+                    ..observe_at(live, saved.end)
+                };
+            }
             Schedule::Continuation {
                 suspicion,
                 limit_us,
             } => (suspicion, limit_us),
         };
         let (start, mut waited_us) = (live.now(), 0);
+        let holder = suspicion
+            .is_takeover
+            .then(|| observe_at(live, start).latest_holder(&suspicion.properties[0]));
+        let killed = holder.flatten().map(|copy| takeover::kill(live, copy));
         loop {
-            let seen = observe_at(live, start.plus(waited_us));
+            let seen = Observation {
+                killed,
+                ..observe_at(live, start.plus(waited_us))
+            };
             let losses = seen.losses(&suspicion);
             // A program that has exited does not come back.
             let pending = losses
@@ -191,6 +211,7 @@ impl Executor<'_> {
             let monitor = Monitor {
                 heals_at: Some(REHEARSAL_END),
                 is_rehearsal: true,
+                waits_for_jobs: false,
                 is_complete: false,
                 preloads: Preloads::default(),
                 unstartable: BTreeSet::new(),

@@ -63,6 +63,7 @@ impl Observation {
         seen.add_processes(inputs);
         seen.add_threads(threads.unwrap_or_default(), inputs);
         seen.add_claims(&activity);
+        seen.add_assignments(&activity, simulator.servers.log().committed_so_far());
         seen.add_ephemerals(&activity, &connections);
         watches::add_watches(&mut seen, &activity, &connections);
         for call in &activity.calls {
@@ -119,7 +120,9 @@ impl Observation {
                     self.starts.push((at, host));
                     lifetimes.entry(host).or_insert((at, self.end));
                 }
+                ProgramEvent::Stops(_) => self.exits.push((at, host)),
                 ProgramEvent::Ends(end) => {
+                    self.exits.push((at, host));
                     lifetimes.entry(host).and_modify(|it| it.1 = at);
                     if *end == ProgramEnd::Exited(0) {
                         let subject = (Signal::Completion, self.hosts[host].program.clone());
@@ -194,6 +197,11 @@ impl Observation {
         for (op, path) in call.ops().iter().filter_map(|op| Some((op, op.path()?))) {
             self.add(self.any_request(host), (host, host), now);
             let shape = self.subjects.of_path(path);
+            if error == Some(ErrorCode::NodeExists)
+                && (activity.latest_node(path)).is_some_and(|node| node.owner.is_some())
+            {
+                self.rivals.entry(shape.clone()).or_default().insert(host);
+            }
             let write = match op {
                 Op::Create { .. } => Some("create"),
                 Op::Delete { .. } => Some("delete"),

@@ -80,6 +80,7 @@ impl<'a> Trial<'a> {
         let monitor = Monitor {
             heals_at: None,
             is_rehearsal: false,
+            waits_for_jobs: false,
             is_complete: false,
             preloads: Default::default(),
             unstartable: Copies::new(),

@@ -10,11 +10,14 @@
 //! 4. If that takes more than a minute, a long control run must confirm them, because finite work
 //!    may finish. A longer continuation then decides.
 //!
+//! Some seeds then also test that a standby takes over (`takeover.rs`).
+//!
 //! A campaign omits the last two steps for a bug that it has already confirmed (`recognition.rs`).
 //!
 //! A run that passes, or fails another check, is therefore the same as without this module. A run
 //! that does not recover is replaced by its continuation. The result is recorded as the last input.
 
+mod assignments;
 mod comparison;
 mod control;
 mod excuses;
@@ -31,12 +34,16 @@ mod shared_controls;
 mod steady_state;
 mod subjects;
 mod suspicion;
+mod takeover;
 mod threads;
 mod watches;
 
 pub use crate::evaluation::checks::recovery::evidence;
 pub use comparison::Comparison;
 pub use execution::Clients;
+pub(crate) use requirements::is_required;
+use suspicion::{Suspicion, patience_us};
+use zabsim_engine::spec::hints::HintLevel;
 
 use crate::hosts::Preloads;
 use crate::run::options::RunOptions;
@@ -142,6 +149,7 @@ pub fn run_for_comparison<'a>(
                 executor,
                 seed,
                 seen,
+                is_strict: true,
             };
             return (outcome, Some(comparison));
         }
@@ -154,6 +162,16 @@ pub fn run_for_comparison<'a>(
         }
         (Basis::Saved(Some(mut saved), _), Some(seen)) => {
             // The programs may have been fixed since the run was saved.
+            if saved
+                .blocker
+                .as_ref()
+                .is_some_and(|blocker| blocker.verdict != Verdict::Undecided)
+            {
+                let states = [0, patience_us(HintLevel::Error)].into_iter();
+                let mut states =
+                    states.map(|extension_us| Control::new(&executor, extension_us).steady_state());
+                saved.blocker = states.find_map(Result::err);
+            }
             if saved.continuation.is_some() {
                 let properties = Vec::from_iter(
                     saved
@@ -168,6 +186,19 @@ pub fn run_for_comparison<'a>(
                     (&mut suspicion, finite.map(|loss| loss.due).max())
                 {
                     suspicion.at = due;
+                }
+                // So is a stall that has ended with an exit.
+                let due = saved
+                    .losses
+                    .iter()
+                    .map(|loss| loss.due)
+                    .max()
+                    .unwrap_or_default();
+                if properties
+                    .iter()
+                    .any(|property| seen.late_exit(property, due).is_some())
+                {
+                    suspicion = Suspicion::new(properties, due);
                 }
                 saved.losses = suspicion.map_or_else(Vec::new, |it| seen.losses(&it));
             }

@@ -29,6 +29,14 @@ pub(super) struct Observation {
     pub(super) faults: Vec<Period>,
     /// The times at which a program started or opened a session, each with its host.
     pub(super) starts: Vec<(Time, usize)>,
+    /// The times at which a program ended, each with its host, in order.
+    pub(super) exits: Vec<(Time, usize)>,
+    /// The time at which a holder was killed for good, and its host.
+    pub(super) killed: Option<(Time, usize)>,
+    /// The hosts that have found an ephemeral node of each subject taken.
+    pub(super) rivals: BTreeMap<String, BTreeSet<usize>>,
+    /// The host of each role that a persistent node now assigns, by the node's top directory.
+    pub(super) assignments: BTreeMap<String, Vec<usize>>,
     /// The longest time that an abandoned session takes to expire, in microseconds.
     pub(super) expiry_us: u64,
     /// The time at which the faults began.

@@ -1,17 +1,23 @@
 //! Suspects work that is too rare for the short control run.
 //!
 //! Only the long control run shows that such work recurs. That run is expensive, so it needs evidence:
-//! a request that keeps failing, or a thread that has failed, ended or blocked.
+//! a request that keeps failing or is overdue, or a thread that has failed, ended or blocked.
 
 use super::comparison::Comparison;
 use super::control::Control;
 use super::observation::{Attempt, Observation};
 use super::steady_state::SteadyState;
+use super::steady_state::{JITTER_US, tolerance_us};
 use super::suspicion::{Suspicion, patience_us};
 use super::threads::thread_property;
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
+use zabsim_engine::spec::Blocker;
 use zabsim_engine::spec::{HintLevel, InferredProperty, Signal};
 use zabsim_types::Time;
+
+/// The shortest interval of work that is too rare to be steady, in microseconds.
+const RARE_US: u64 = 24_000_000;
 
 impl Observation {
     pub(super) fn add_attempt(&mut self, subject: &str, host: usize, at: Time, has_missed: bool) {
@@ -28,6 +34,39 @@ impl Observation {
         &late - &self.attempted(|latest| latest.misses > 0)
     }
 
+    /// Returns the interval of each request that recurs in this fault-free run, but too rarely to be
+    /// steady, in microseconds.
+    pub(super) fn rare_intervals(&self) -> BTreeMap<String, u64> {
+        let requests = self
+            .series
+            .iter()
+            .filter(|((signal, _), _)| *signal == Signal::Requests);
+        let intervals = requests.filter_map(|((_, subject), series)| {
+            let times = series.within((Time::ZERO, self.end)).at_least(1, 0);
+            let gaps = times.windows(2).map(|pair| pair[1].0.since(pair[0].1));
+            let gap_us = gaps.max().filter(|gap_us| *gap_us >= RARE_US)?;
+            (self.end.since(times.last()?.1) <= gap_us + JITTER_US)
+                .then(|| (subject.clone(), gap_us))
+        });
+        intervals.collect()
+    }
+
+    /// Whether no request with `subject` has succeeded for much longer than its usual `interval_us`.
+    /// A program's timers begin again when it starts.
+    fn is_overdue(&self, subject: &str, interval_us: u64) -> bool {
+        let series = self.series.get(&(Signal::Requests, subject.into()));
+        let requests = series
+            .iter()
+            .flat_map(|series| &series.sightings)
+            .map(|request| request.period.1);
+        let starts = self
+            .hosts
+            .iter()
+            .flat_map(|host| host.starts.last().copied());
+        let last = requests.chain(starts).max().unwrap_or(self.origin);
+        self.end.since(last) > tolerance_us(interval_us)
+    }
+
     /// Returns the subjects with which some host's latest attempt is wanted.
     fn attempted(&self, is_wanted: impl Fn(&Attempt) -> bool) -> BTreeSet<String> {
         let wanted = self.attempts.iter().filter(|(_, latest)| is_wanted(latest));
@@ -36,14 +75,18 @@ impl Observation {
 }
 
 impl Comparison<'_> {
-    /// Suspects the requests that succeed in the short `control` run, and that keep failing on some
-    /// host. The `known` properties have been checked already.
+    /// Suspects the requests that succeed in the short `control` run, and that are overdue or keep
+    /// failing on some host. The `known` properties have been checked already.
     pub(super) fn suspect_failing_work(
         &self,
         control: &SteadyState,
         known: &[InferredProperty],
-    ) -> Result<Option<Suspicion>, String> {
+    ) -> Result<Option<Suspicion>, Blocker> {
         let mut subjects = &self.seen.attempted(|latest| latest.misses > 1) & &control.successes;
+        let intervals = control.rare_intervals.iter();
+        let overdue =
+            intervals.filter(|(subject, interval_us)| self.seen.is_overdue(subject, **interval_us));
+        subjects.extend(overdue.map(|(subject, _)| subject.clone()));
         // A property that counts fewer hosts than make the request cannot show that one of them fails.
         for property in &control.properties {
             let copies = self.seen.copies_of(&property.programs).count();
@@ -65,7 +108,7 @@ impl Comparison<'_> {
         &self,
         control: &SteadyState,
         known: &[InferredProperty],
-    ) -> Result<Option<Suspicion>, String> {
+    ) -> Result<Option<Suspicion>, Blocker> {
         let seen = &self.seen;
         let mut programs = seen.programs_with_damaged_threads(&control.threads);
         programs.retain(|name| !self.required(vec![thread_property(name, "", 1)]).is_empty());
@@ -92,7 +135,7 @@ impl Comparison<'_> {
         }))
     }
 
-    fn long_control(&self) -> Result<SteadyState, String> {
+    fn long_control(&self) -> Result<SteadyState, Blocker> {
         Control::new(&self.executor, patience_us(HintLevel::Error)).steady_state()
     }
 

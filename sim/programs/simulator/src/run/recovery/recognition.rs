@@ -54,6 +54,7 @@ impl Comparison<'_> {
         found.continuation = Some(Continuation {
             skips_faults_from: Some(suspicion.at),
             end: seen.end,
+            killed: None,
         });
         let is_lost = has_error(&found.losses) && self.must_recover(&healed);
         let dumps = is_lost.then(|| Evaluation::of(&healed).processes.dump())??;

@@ -41,12 +41,11 @@ pub(super) fn lost_program<'a>(
     lost.map(|it| &*it.name)
 }
 
-/// Applies the levels that `programs` set. Removes the properties that are off, and those that
-/// `programs` or `held` declare themselves.
+/// Applies the levels that `programs` set. Removes the properties that are off.
 pub(super) fn apply_settings(
     properties: &mut Vec<InferredProperty>,
     programs: &[ProgramSpec],
-    held: &[RequiredHolder],
+    is_strict: bool,
 ) {
     properties.retain_mut(|property| {
         let owners = programs
@@ -57,11 +56,22 @@ pub(super) fn apply_settings(
         }
         let read = property.subject.strip_prefix(READ).unwrap_or_default();
         property.needs_node &= !programs.iter().any(|program| allows_loss(program, read));
+        let may_finish = |program: &ProgramSpec| {
+            program
+                .host
+                .kind
+                .is_some_and(|kind| kind != ProgramKind::Service)
+        };
+        match property.signal {
+            Signal::Process if owners.clone().any(may_finish) => property.level = HintLevel::Off,
+            Signal::Process | Signal::Output if !is_strict => property.level = HintLevel::Warn,
+            _ => {}
+        }
         let levels = owners.filter_map(|it| configured_level(property, it));
         // If programs share a property and disagree, the lowest level applies.
         let lowest = levels.min_by_key(|it| (*it != HintLevel::Off, *it == HintLevel::Error));
         property.level = lowest.unwrap_or(property.level);
-        property.level != HintLevel::Off && !is_declared(property, programs, held)
+        property.level != HintLevel::Off
     });
 }
 
@@ -77,6 +87,11 @@ fn level_named(name: &str, program: &ProgramSpec) -> Option<HintLevel> {
     setting.map(|(_, level)| level)
 }
 
+/// Whether `program` keeps the signal or hint `name` at the level of a failure.
+pub(crate) fn is_required(name: &str, program: &ProgramSpec) -> bool {
+    level_named(name, program).is_none_or(|level| level == HintLevel::Error)
+}
+
 /// Whether `program` allows the loss of the ephemeral nodes that a read of `path` finds.
 fn allows_loss(program: &ProgramSpec, path: &str) -> bool {
     levels(program).any(|(name, level)| {
@@ -88,7 +103,7 @@ fn allows_loss(program: &ProgramSpec, path: &str) -> bool {
 /// Whether `program` does not require requests from each of its copies.
 fn allows_idle_copies(program: &ProgramSpec) -> bool {
     let name = format!("{}:{ANY_REQUEST}{}", Signal::Requests.name(), program.name);
-    level_named(&name, program).is_some_and(|level| level != HintLevel::Error)
+    !is_required(&name, program)
 }
 
 /// Returns the level that `program` sets for the property, or else for its signal.
@@ -106,7 +121,7 @@ fn configured_level(property: &InferredProperty, program: &ProgramSpec) -> Optio
 }
 
 /// Whether a declared property sets its own deadline for the same subject.
-fn is_declared(
+pub(super) fn is_declared(
     property: &InferredProperty,
     programs: &[ProgramSpec],
     held: &[RequiredHolder],

@@ -10,7 +10,9 @@ use super::threads::ThreadGroup;
 use crate::evaluation::behavior::departures::Habits;
 use crate::evaluation::checks::recovery::{ANY_REQUEST, READ};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
+use zabsim_engine::spec::Blocker;
 use zabsim_engine::spec::{CopyShare, HintLevel, InferredProperty, Signal};
 use zabsim_types::Time;
 
@@ -30,12 +32,16 @@ pub(super) struct SteadyState {
     pub(super) threads: Vec<ThreadGroup>,
     /// The subjects of the requests that succeed after the startup, however rare they are.
     pub(super) successes: BTreeSet<String>,
+    /// The interval of each request that recurs too rarely to be a property, in microseconds.
+    pub(super) rare_intervals: BTreeMap<String, u64>,
+    /// The number of hosts that create each subject's ephemeral nodes, if some find them taken.
+    pub(super) contenders: BTreeMap<String, usize>,
     /// The baseline for the behavior of a stalled run. Only a long run has it.
     pub(super) habits: Habits,
 }
 
 /// The steady state of a control run, or the reason why that run has not passed.
-pub(super) type ControlResult = Result<SteadyState, String>;
+pub(super) type ControlResult = Result<SteadyState, Blocker>;
 
 /// Returns how long a signal may be absent if its longest fault-free gap is `gap_us`.
 pub(super) fn tolerance_us(gap_us: u64) -> u64 {
@@ -158,7 +164,6 @@ fn property_until(
 /// Returns the consequence of a loss. Only a signal that a correct program needs can fail a run.
 fn default_level(seen: &Observation, signal: Signal, subject: &str, window: Period) -> HintLevel {
     let is_needed = match signal {
-        Signal::Output | Signal::Process => false,
         // A wait at startup leaves a watch that never fires, and watches on numbered nodes come and
         // go with the work.
         Signal::Watch => {

@@ -6,8 +6,10 @@ use super::steady_state::{JITTER_US, tolerance_us};
 use super::threads::ThreadGroup;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use zabsim_engine::run::RunOutcome;
 use zabsim_engine::spec::{HintLevel, InferredProperty, Loss, Omission, Signal};
 use zabsim_types::Time;
+use zabsim_types::run::Verdict;
 
 /// The fault-free time in which a healthy client usually reconnects, in microseconds.
 const RECONNECT_US: u64 = 3_000_000;
@@ -19,6 +21,12 @@ const FAILURE_PATIENCE_US: u64 = 1_200_000_000;
 /// How long a run continues before a loss gives a warning, in microseconds. That exceeds the longest
 /// backoff, so finite work is required only if it has at least this much time left.
 pub(super) const WARNING_PATIENCE_US: u64 = 360_000_000;
+
+/// The longest time from an exit to the restart that it causes, in microseconds.
+const RESTART_US_MAX: u64 = 30_000_000;
+
+/// How long after a suspicion a program may still recover by exiting, in microseconds.
+const DELIBERATE_EXIT_US: u64 = 90_000_000;
 
 /// Returns how long a run waits for a property with this level, in microseconds.
 pub(super) fn patience_us(level: HintLevel) -> u64 {
@@ -38,6 +46,8 @@ pub(super) struct Suspicion {
     pub(super) skips_faults: bool,
     /// The programs that finish without faults, or `None` until the long control run has shown that.
     jobs: Option<Vec<String>>,
+    /// Whether the continuation first kills a holder of the properties for good.
+    pub(super) is_takeover: bool,
     /// Whether the properties come from the long control run.
     pub(super) is_rare: bool,
     /// The threads of the long control run, if the suspicion rests on the loss of one of them.
@@ -52,9 +62,15 @@ impl Suspicion {
             at,
             skips_faults: false,
             jobs: None,
+            is_takeover: false,
             is_rare: false,
             threads: None,
         })
+    }
+
+    /// Whether the kill of a takeover has made the run `continued` fail another check.
+    pub(super) fn is_broken_by(&self, continued: &RunOutcome) -> bool {
+        self.is_takeover && continued.report.verdict != Verdict::Pass
     }
 
     /// Whether the long control run has shown that `program` does not finish soon.
@@ -71,7 +87,9 @@ impl Suspicion {
             let mut suspects = self.properties.iter();
             suspects.any(|it| it.signal != Signal::Completion && it.programs.contains(job))
         };
-        let jobs = lasting.iter().filter(|it| it.signal == Signal::Completion);
+        // A job that is killed for good cannot finish.
+        let jobs =
+            (lasting.iter()).filter(|job| job.signal == Signal::Completion && !self.is_takeover);
         jobs.filter(|it| has_stalled(&it.subject))
             .cloned()
             .collect()
@@ -118,7 +136,7 @@ impl Suspicion {
             true
         });
         self.properties.extend(completions);
-        if !self.properties.is_empty() {
+        if !self.properties.is_empty() && !self.is_takeover {
             // A program may also exit during the continuation.
             self.properties.retain(|it| it.signal != Signal::Process);
             let running = lasting.iter().filter(|it| it.signal == Signal::Process);
@@ -195,7 +213,11 @@ impl Observation {
         let faults = union(self.faults.clone());
         let mut hidden = Vec::new();
         let can_fail = |it: &&InferredProperty| {
-            it.level == HintLevel::Error && it.signal != Signal::Completion
+            it.level == HintLevel::Error
+                && !matches!(
+                    it.signal,
+                    Signal::Completion | Signal::Output | Signal::Process
+                )
         };
         for property in properties.iter().filter(can_fail) {
             // Copies that wait for each other need a whole round before all have worked again.
@@ -251,7 +273,10 @@ impl Observation {
         let faults = union(self.faults.clone());
         let losses = suspicion.properties.iter().filter_map(|property| {
             let series = self.series_of(property);
-            let periods = series.at_least(property.count, property.spread_us);
+            let at = self.start_of_recovery(suspicion.at);
+            let end = self.late_exit(property, at);
+            let mut periods = series.at_least(property.count, property.spread_us);
+            periods.retain(|period| end.is_none_or(|end| period.0 < end));
             let since = periods.last().map(|period| period.1);
             // A program meets its bug when it reconnects, so the faults at the deadline must be
             // over. That includes each one that begins before the program has had time to recover.
@@ -265,8 +290,10 @@ impl Observation {
             let is_lost = match property.signal {
                 Signal::Process => since < Some(self.end),
                 _ => {
-                    !self.has_held_after(property, suspicion.at)
-                        && self.excuse(property, suspicion).is_none()
+                    since <= Some(at.plus(property.spread_us))
+                        && (end.is_some()
+                            || !self.has_moved(property)
+                                && self.excuse(property, suspicion).is_none())
                 }
             };
             is_lost.then(|| Loss {
@@ -277,10 +304,40 @@ impl Observation {
                     .map(|host| self.hosts[*host].name.clone())
                     .collect(),
                 remaining: series.count_at(self.end, property.spread_us),
-                waited_us: self.end.since(self.healed),
+                waited_us: end
+                    .unwrap_or(self.end)
+                    .since(self.killed.map_or(self.healed, |(at, _)| at)),
             })
         });
         losses.collect()
+    }
+
+    /// Returns the time by which a killed holder's role has ended, or else `otherwise`.
+    pub(super) fn start_of_recovery(&self, otherwise: Time) -> Time {
+        self.killed
+            .map_or(otherwise, |(at, _)| at.plus(RECONNECT_US))
+    }
+
+    /// Returns the time at which a copy that had stopped showing `property` exits by itself, if that
+    /// is long after the time `at` and restores the property. The copy was stuck until then.
+    pub(super) fn late_exit(&self, property: &InferredProperty, at: Time) -> Option<Time> {
+        (property.until.is_none() && property.signal < Signal::Completion).then_some(())?;
+        let due = at.max(self.healed).plus(DELIBERATE_EXIT_US);
+        self.exits.last().filter(|exit| exit.0 > due)?;
+        let mut periods = self.periods_of(property).into_iter();
+        let (restored, _) = periods.find(|period| period.1 > at.plus(property.spread_us))?;
+        let delay_us = self.expiry_us + tolerance_us(property.gap_us) + RESTART_US_MAX;
+        let series = self.series_of(property);
+        let exits = self.copies_of(&property.programs).filter_map(|host| {
+            let (exit, _) = self
+                .exits
+                .iter()
+                .find(|exit| exit.1 == host && exit.0 > at)?;
+            let has_worked = series.within((due, *exit)).hosts().contains(&host);
+            (*exit > due && (*exit..=exit.plus(delay_us)).contains(&restored) && !has_worked)
+                .then_some(*exit)
+        });
+        exits.min()
     }
 
     /// Returns the hosts that have stopped showing `property`, whose sightings are `series`. The
@@ -297,6 +354,7 @@ impl Observation {
         }
         let recent_us =
             property.spread_us + tolerance_us(property.gap_us).min(self.end.since(self.healed) / 2);
+        hosts.retain(|host| self.killed.is_none_or(|(_, killed)| killed != *host));
         hosts.retain(|host| last[*host].is_none_or(|at| at.plus(recent_us) < self.end));
         hosts.sort_by_key(|host| Reverse(last[*host]));
         hosts

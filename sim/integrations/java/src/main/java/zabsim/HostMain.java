@@ -85,37 +85,31 @@ final class HostMain {
         if (hasReturned) {
             return;
         }
+        // These stacks lack virtual threads, so only a signal's handler shows an innocent exit.
+        Throwable error = new IllegalStateException(EXITED);
+        boolean isSignaled = false;
         for (StackTraceElement[] stack : Thread.getAllStackTraces().values()) {
             StackTraceElement[] calls = Arrays.stream(stack)
                 .dropWhile(call -> !call.getClassName().equals(Runtime.class.getName())
                     || !call.getMethodName().equals("exit"))
                 .toArray(StackTraceElement[]::new);
             if (calls.length > 0) {
-                Throwable error = new IllegalStateException(EXITED);
                 error.setStackTrace(calls);
                 fail(error);
             }
+            isSignaled |= Arrays.stream(stack)
+                .anyMatch(call -> call.getClassName().startsWith("java.lang.Terminator"));
+        }
+        if (!isSignaled) {
+            fail(error);
         }
     }
 
     /** Fails a halting host that has not passed. After SIGTERM, a shutdown hook may halt. */
     private static void checkHalt() {
         boolean isFailing = Thread.holdsLock(HostMain.class);
-        if (isFailing) {
-            return;
-        }
-        checkExit();
-        if (!hasReturned && !isShuttingDown()) {
-            fail(new IllegalStateException(EXITED));
-        }
-    }
-
-    private static boolean isShuttingDown() {
-        try {
-            Runtime.getRuntime().removeShutdownHook(Thread.currentThread());
-            return false;
-        } catch (IllegalStateException shuttingDown) {
-            return true;
+        if (!isFailing) {
+            checkExit();
         }
     }
 

@@ -67,7 +67,7 @@ record Scenario(ExtensionContext test) {
             "name = \"junit\"",
             "servers = " + settings.servers(),
             "duration = " + quote(settings.duration()),
-            settings.strict() ? "strict = true" : "",
+            settings.strict() ? "" : "strict = false",
             settings.scenario(),
             hasWarmUp(coverage) ? "[warm_up]\nduration = \"" + WarmUp.MILLIS + "ms\"" : "",
             "[random]",

@@ -48,10 +48,10 @@ public @interface ZabsimTest {
     boolean mustFinish() default true;
 
     /**
-     * Whether to fail, instead of warning, if the hosts never connect, check nothing or meet no
+     * Whether to fail, instead of warning, if the hosts cannot connect, check nothing or meet no
      * fault, or if a restart hides a failure that no fault explains.
      */
-    boolean strict() default false;
+    boolean strict() default true;
 
     /** Additional JVM options for the hosts, which inherit no system properties. */
     String[] jvmOptions() default {};

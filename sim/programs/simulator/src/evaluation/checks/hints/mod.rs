@@ -22,6 +22,7 @@ use crate::evaluation::index::activity::{Activity, path_shape};
 use misuse::Detected;
 use std::collections::BTreeSet;
 use usage::Usage;
+use zabsim_engine::spec::WarningKind;
 use zabsim_engine::spec::{HINTS, Hint, HintLevel, Signal, reference};
 use zabsim_types::diagnosis;
 use zabsim_types::run::{CheckReport, Class, Finding, Role};
@@ -77,7 +78,7 @@ fn run(run: &Run<'_>) -> Results {
         } else if is_first {
             results.warnings.push(Warning {
                 check: Some(hint.name().into()),
-                ..Warning::new(misuse.at, &host.name, summary)
+                ..Warning::new(WarningKind::Hint, misuse.at, &host.name, summary)
             });
         }
     }

@@ -18,6 +18,7 @@ use std::iter::repeat;
 use zabsim_engine::environment::external::RecordedInputs;
 use zabsim_engine::record::redaction::Redaction;
 use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::WarningKind;
 use zabsim_properties::history::Model;
 use zabsim_properties::{
     Evaluation, Expectation, HistorySpec, assertions, expectations, sanitizers,
@@ -231,7 +232,12 @@ fn evaluate(
         let (evaluation, marks) = assertions::check(&run);
         if evaluation.examined == 0 && evaluation.failures.is_empty() {
             let summary = "loaded an assertion SDK, but no program evaluated an assertion".into();
-            (results.warnings).push(Warning::new(run.end, &run.author(first).name, summary));
+            (results.warnings).push(Warning::new(
+                WarningKind::IdleSdk,
+                run.end,
+                &run.author(first).name,
+                summary,
+            ));
         }
         all.push((CheckKind::Assertions.into(), evaluation));
         (results.reached).extend(
