@@ -91,7 +91,7 @@ def test_no_takeover_is_required_without_a_shared_role_or_a_kill(project):
 
 @pytest.mark.parametrize(("seconds", "code"), [(50, 0), (500, 1)])
 def test_the_late_exit_of_a_stuck_program_is_no_recovery(project, seconds, code):
-    text = f"run(lambda zk, second: create(zk, '/a') if fresh else second < {seconds} or sys.exit())"
+    text = f"run(lambda zk, age: create(zk, '/a') if fresh else age < {seconds} or sys.exit())"
     program = app(text, copies=1, restart="1s", restart_on="always")
     report = run(project, program, faults=[EXPIRE_ALL], code=code)
     if code:
@@ -111,7 +111,8 @@ def test_rare_work_that_is_overdue_must_recur(project, recovers, code):
 
 
 def test_programs_whose_writes_all_fail_are_undecided(project):
-    project.scenario(app("run(lambda zk, _: create(zk, '/locks/a'))"), servers=1, fault=[EXPIRE_ALL])
+    program = app("run(lambda zk, _: create(zk, '/locks/a'))")
+    project.scenario(program, servers=1, fault=[EXPIRE_ALL])
     assert "rejected every write" in project.zabsim("run", "app.toml", "--seeds", "1..2", code=6)
 
 

@@ -73,7 +73,7 @@ def test_the_reports_of_hosts_count_for_the_set(kind, tmp_path):
     for command in commands:
         ended = subprocess.run(command, cwd=front_end.directory, capture_output=True, text=True)
         output = ended.stdout + ended.stderr
-        assert ended.returncode == 1 and '"entered"' not in output, output
+        assert ended.returncode == 6 and '"entered"' not in output, output
         for part in ['claim "lock" was never entered', "raised KeyError", "a host's warning"]:
             assert part in output, output
 

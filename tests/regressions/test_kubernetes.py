@@ -32,13 +32,14 @@ def service(name, app, **spec):
     return resource("Service", name, spec={"selector": {"app": app}, "ports": ports} | spec)
 
 
-def write(project, *objects, faults=(), duration=60):
+def write(project, *objects, faults=(), duration=60, **keys):
     project.write("app.yaml", "\n---\n".join(map(json.dumps, objects)))
     # The check command keeps the default workloads away.
     check = (
         '[[program]]\nname = "done"\nkind = "check"\nimage = "./app.tar"\nrun = ["sh", "-c", ":"]'
     )
     text = f'extends = "app.yaml"\nduration = "{duration}s"\nfault = {toml(list(faults))}\n'
+    text += "".join(f"{key} = {toml(value)}\n" for key, value in keys.items())
     project.write("app.toml", f'{text}random = {{ profile = "none" }}\n{check}\n')
 
 

@@ -44,7 +44,7 @@ def sidecar(script, name="proxy", **keys):
     ],
 )
 def test_a_job_must_complete_within_its_attempts(project, script, spec, code, text):
-    write(project, job("migrate", script, **spec), workload("app", container(IDLE)))
+    write(project, job("migrate", script, **spec), workload("app", container(IDLE)), strict=False)
     assert text in project.zabsim("run", "app.toml", code=code)
 
 
@@ -149,7 +149,7 @@ def test_two_containers_share_a_volume(project, context, owner):
 def test_only_a_job_that_restarts_on_failure_keeps_its_pod(project, policy, code):
     migration = job("migrate", COUNT, backoffLimit=2)
     migration["spec"]["template"]["spec"]["restartPolicy"] = policy
-    write(project, migration)
+    write(project, migration, strict=False)
     project.zabsim("run", "app.toml", code=code)
 
 

@@ -65,10 +65,8 @@ fn raw_frames_are_sent_and_received() {
     });
 }
 
-/// Raw frames create transactions that no client in the history requested, so the history checks
-/// are skipped. The server invariants are still checked.
 #[test]
-fn a_raw_connection_disables_the_history_checks() {
+fn the_history_checks_cover_a_raw_connection() {
     let outcome = ensemble(3).outcome(1, |sim| async move {
         sim.sleep(Duration::from_secs(1)).await;
         let connection = sim.raw_connection(1).await;
@@ -91,9 +89,27 @@ fn a_raw_connection_disables_the_history_checks() {
     assert_eq!(outcome.report.verdict, Verdict::Pass);
     let checks = &outcome.report.checks;
     assert!(checks.iter().any(|check| check.name == "agreement"));
-    assert!(
-        !checks
-            .iter()
-            .any(|check| check.name == "linearizable-writes")
-    );
+    let writes = checks.iter().find(|check| check.name == "linearizable-writes");
+    assert!(writes.is_some_and(|check| check.examined > 0), "{checks:?}");
+}
+
+#[test]
+fn a_raw_connection_shares_the_faults_of_its_process() {
+    ensemble(3).simulate([1], |sim| async move {
+        let process = sim.process("app", |_| async {
+            let sim = zabsim::Sim::current();
+            sim.sleep(Duration::from_secs(5)).await;
+            let reply = sim.timeout(Duration::from_secs(2), async {
+                let connection = sim.raw_connection(1).await;
+                connection.send(connect_frame(None, [0; 16]));
+                connection.next().await
+            });
+            assert!(reply.await.is_err(), "a server has answered an isolated process");
+            Ok(())
+        });
+        sim.sleep(Duration::from_secs(3)).await;
+        process.isolate(Duration::from_secs(20)).await;
+        process.finished().await;
+        Ok(())
+    });
 }

@@ -1,5 +1,6 @@
 //! End-to-end tests of a test's own processes, models and strategies.
 
+mod accidents;
 mod holders;
 mod life_cycle;
 mod messages;

@@ -15,45 +15,43 @@ pub(super) fn output_of(test: &str, variables: &[(&str, &str)]) -> String {
 }
 
 #[test]
-#[ignore = "runs as a child process"]
-fn empty_passes() {
+fn a_test_that_tests_nothing_is_undecided() {
     let standard = || ensemble(3).faults("standard", ms(60_000));
-    standard().simulate(1..=2, |_| async { Ok(()) });
-    standard().simulate([1], |sim| async move {
-        let _held = sim.connect().await.claim("office");
-        sim.after_faults().await;
-        Ok(())
-    });
-    zabsim::simulate([1], |sim| async move {
-        sim.process("app", |client| async move {
-            drop(client.claim("migration"));
-            std::future::pending().await
-        });
-        let leader = sim.crash_leader().await;
-        assert_ne!(sim.leader().await, leader);
-        Ok(())
-    });
+    let ends_early = || standard().simulate(1..=2, |_| async { Ok(()) });
+    assert_contains(&failure(ends_early), &["undecided: no random fault fired"]);
+    // Another seed may have an earlier fault.
+    standard().simulate([1], |_| async { Ok(()) });
+    let spared = || {
+        standard().simulate([1], |sim| async move {
+            let _held = sim.connect().await.claim("office");
+            sim.after_faults().await;
+            Ok(())
+        })
+    };
+    assert_contains(&failure(spared), &["random faults cannot reach the client that claims \"office\""]);
+    let without_control = || {
+        zabsim::simulate([1], |sim| async move {
+            sim.process("app", |client| async move {
+                drop(client.claim("migration"));
+                std::future::pending().await
+            });
+            let leader = sim.crash_leader().await;
+            assert_ne!(sim.leader().await, leader);
+            Ok(())
+        })
+    };
+    assert_contains(&failure(without_control), &["\"migration\" has no holder at the end"]);
     let script = "fault = [{ at = '20s', do = { crash = 'leader' }, label = 'late' }]";
-    ensemble(3).script(script).simulate([1], |sim| async move {
-        sim.partition(&[&[1, 2, 3], &[1, 2, 3]]).await;
-        zabsim::model::History::new("unused", zabsim::model::Register(0));
-        Ok(())
-    });
-}
-
-#[test]
-fn a_test_that_tests_nothing_warns() {
+    let idle = || {
+        ensemble(3).script(script).simulate([1], |sim| async move {
+            sim.partition(&[&[1, 2, 3], &[1, 2, 3]]).await;
+            zabsim::model::History::new("unused", zabsim::model::Register(0));
+            Ok(())
+        })
+    };
     assert_contains(
-        &output_of("messages::empty_passes", &[]),
-        &[
-            "1 passed",
-            "no random fault fired",
-            "random faults cannot reach the client that claims \"office\"",
-            "the scripted fault \"late\" never fired",
-            "\"migration\" has no holder at the end",
-            "separates nothing",
-            "history:unused has no completed call",
-        ],
+        &failure(idle),
+        &["the scripted fault \"late\" never fired", "separates nothing", "history:unused has no completed call"],
     );
 }
 

@@ -118,3 +118,65 @@ fn a_timeout_of_madsim_restarts_its_process_after_a_fault() {
         Ok(())
     });
 }
+
+#[test]
+fn a_node_that_madsim_pauses_loses_its_session() {
+    zabsim::simulate([1], |sim| async move {
+        sim.process("app", |client| async move {
+            client.create("/alive", "", CreateMode::Ephemeral).await?;
+            std::future::pending().await
+        });
+        sim.sleep(ms(3_000)).await;
+        madsim::runtime::Handle::current().pause("app");
+        sim.sleep(ms(10_000)).await;
+        assert!(!exists(&sim, "/alive").await?);
+        madsim::runtime::Handle::current().resume("app");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_power_loss_neither_drops_a_spawned_task_nor_closes_its_connection() {
+    let script = "fault = [{ at = '4s', do = { crash = 'store', unsynced = 'lost' }, for = '2s' }]";
+    zabsim::ensemble(3).script(script).simulate([1], |sim| async move {
+        sim.process("store", |_| async {
+            let endpoint = madsim::net::Endpoint::bind("0.0.0.0:7000").await?;
+            loop {
+                let connection = endpoint.accept1().await?;
+                madsim::task::spawn(async move {
+                    _ = connection.0.send(Box::new(())).await;
+                    let _open = connection;
+                    std::future::pending::<()>().await
+                });
+            }
+        });
+        for _ in ["before the crash", "after the restart"] {
+            sim.sleep(ms(2_000)).await;
+            let store = madsim::net::lookup_host("store:7000").await?.next().ok_or("no address")?;
+            let (_sender, mut receiver) = madsim::net::Endpoint::bind("0.0.0.0:0").await?.connect1(store).await?;
+            receiver.recv().await?;
+            assert!(sim.timeout(ms(8_000), receiver.recv()).await.is_err());
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn a_node_restarts_after_its_panic() {
+    use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+    zabsim::simulate([1], |sim| async move {
+        let starts = std::sync::Arc::new(AtomicU32::new(0));
+        let (own, handle) = (starts.clone(), madsim::runtime::Handle::current());
+        let node = handle.create_node().restart_on_panic().init(move || {
+            let own = own.clone();
+            async move {
+                assert!(own.fetch_add(1, Relaxed) > 0, "the first start fails");
+                std::future::pending::<()>().await
+            }
+        });
+        node.build();
+        sim.sleep(ms(11_000)).await;
+        assert_eq!(starts.load(Relaxed), 2);
+        Ok(())
+    });
+}

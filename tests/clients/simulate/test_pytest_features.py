@@ -217,16 +217,21 @@ def test_redirected_output():
 @quick()
 async def test_discarded():
     import asyncio
-    async def throw(error):
-        raise error
     threading.Thread(target=sys.exit, args=[1]).start()
     threading.Thread(target=lambda: sys.exit(0)).start()
-    await asyncio.gather(throw(AssertionError), throw(KeyError), return_exceptions=True)
+    await asyncio.gather(throw(KeyError), return_exceptions=True)
+
+@quick()
+async def test_broken_gather():
+    import asyncio
+    await asyncio.gather(throw(AssertionError), return_exceptions=True)
+
+async def throw(error):
+    raise error
 """, "-rA", code=1)
-    assert_only_broken_tests_fail(output, 5)
+    assert_only_broken_tests_fail(output, 6)
     assert "exited before its function returned" in output
     assert output.count("Warning: a thread raised SystemExit") == 1
-    assert "a task raised AssertionError" in output and "raised KeyError" not in output
 
 
 def test_the_autouse_fixture_of_an_installed_plugin_gives_no_warning() -> None:

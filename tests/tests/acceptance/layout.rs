@@ -45,12 +45,13 @@ const ACYCLIC_CRATES: &[&str] = &[
     "sim/core/server",
     "sim/programs/simulator",
     "sim/programs/wire",
+    "sim/tokio",
     "sim/core/zab",
 ];
 
 /// The fields of `Simulator`, and the contexts that borrow them. Its handlers may name all of them,
 /// as they may name `Simulator` itself.
-const SUBSYSTEMS: [&str; 12] = [
+const SUBSYSTEMS: [&str; 13] = [
     "Branches",
     "Checker",
     "ClientContext",
@@ -61,6 +62,7 @@ const SUBSYSTEMS: [&str; 12] = [
     "Inspector",
     "Observer",
     "Recorder",
+    "ServerContext",
     "Servers",
     "StepChecks",
 ];

@@ -33,5 +33,6 @@ mod report;
 mod report_layout;
 mod run_page;
 mod runs;
+mod shipped_client;
 mod shrink;
 mod starting_tree;

@@ -65,6 +65,19 @@ fn a_view_may_lag_by_less_than_its_deadline() {
         let result = expectations::check(&run, "app", &view, |text| Regex::new(text).unwrap());
         assert_eq!(failure_code(&result), expected);
     }
+    // A rollback does not excuse a view that was stale for longer than its deadline.
+    let log = CommittedLog {
+        txns: vec![set(1, "old"), set(2, "new"), set(3, "old")],
+    };
+    for (restored, expected) in [(45, None), (60, Some("stale-view"))] {
+        let mut run = one_program();
+        run.log = Some(&log);
+        let commits = [0, 30, restored].into_iter().zip(1..);
+        run.commits = Vec::from_iter(commits.map(|(at, counter)| (Time(at), Zxid::new(1, counter))));
+        run.output.push(run.line(Time(1), 0, "old".into()));
+        let result = expectations::check(&run, "app", &view, |text| Regex::new(text).unwrap());
+        assert_eq!(failure_code(&result), expected);
+    }
 }
 
 #[test]

@@ -229,9 +229,9 @@ fn describe_missing(node: &Node<'_>, children: Option<u32>, when: &str) -> Diagn
     )
 }
 
-/// Checks the last view that each running copy of `program` printed. A view is the node's data or
-/// children, as the copy saw them. The view must have been correct at some time in the last
-/// `within_us` of the run.
+/// Checks the views that each running copy of `program` printed. A view is the node's data or
+/// children, as the copy saw them. At the end of the run, and at each change of the node after the
+/// faults, the copy's latest view must have been correct at some time in the last `within_us`.
 pub(crate) fn check_views(
     run: &Observed<'_>,
     program: &str,
@@ -239,53 +239,72 @@ pub(crate) fn check_views(
     (template, of): (&str, ViewedPart),
     within_us: u64,
 ) -> Evaluation {
-    let oldest = Time(run.end.0.saturating_sub(within_us));
-    let (Some(settled), Some(all)) = (
-        txns_committed_by(run, oldest),
-        txns_committed_by(run, run.end),
-    ) else {
-        return Evaluation::new(0, NO_LOG);
-    };
     let (mut examined, mut failures) = (0, Vec::new());
     for ((index, copy), number) in run.copies_of(program).zip(1..) {
         let Some(since) = copy.running_since else {
             continue;
         };
-        let mut own = run
-            .output
-            .iter()
-            .rev()
-            .filter(|line| (line.instance, line.start) == (index, copy.starts));
-        let last = own.find_map(|line| Some((line.at, line.capture(pattern, VIEW)?)));
-        let view = normalized(last.map_or("", |(_, view)| view), of);
         let path = expand_path(template, &copy.name, number);
-        let mut node = Node::after(run, &path, settled);
-        let is_recent = node.view(of) == view
-            || all[settled.len()..].iter().any(|txn| {
-                node.apply(txn.session, &txn.what);
-                node.view(of) == view
-            });
-        examined += usize::from(last.is_some() && (is_recent || since <= oldest));
-        // A copy that restarted less than `within_us` ago may still be catching up.
-        if is_recent || since > oldest {
-            continue;
-        }
-        let (who, actual) = (&copy.name, excerpt(&node.view(of)));
+        let Some(contents) = contents_over_time(run, &path, of) else {
+            return Evaluation::new(0, NO_LOG);
+        };
+        let own = (run.output.iter()).filter(|line| (line.instance, line.start) == (index, copy.starts));
+        let views = own.filter_map(|line| Some((line.at, normalized(line.capture(pattern, VIEW)?, of))));
+        let views = Vec::from_iter(views);
+        let content_at = |at: Time| contents.partition_point(|(from, _)| *from <= at).saturating_sub(1);
+        // A later change can make a frozen view correct again, so look just before each change too.
+        let changes = contents[1..].iter().map(|(at, _)| Time(at.0.saturating_sub(1)));
+        let changes = changes.filter(|at| contents[0].0.plus(within_us) <= *at);
+        let mut has_examined = false;
+        let stale = changes.chain([run.end]).find_map(|now| {
+            let oldest = Time(now.0.saturating_sub(within_us));
+            let last = views[..views.partition_point(|(at, _)| *at <= now)].last();
+            let view = last.map_or("", |(_, view)| view);
+            let recent = &contents[content_at(oldest)..=content_at(now)];
+            let is_recent = recent.iter().any(|(_, content)| content == view);
+            has_examined |= last.is_some() && (is_recent || since <= oldest);
+            // A copy that restarted less than `within_us` ago may still be catching up.
+            (!is_recent && since <= oldest).then_some((now, last))
+        });
+        examined += usize::from(has_examined);
+        let Some((now, last)) = stale else { continue };
+        let (who, actual) = (&copy.name, excerpt(&contents[content_at(now)].1));
         let found = match last {
             None => diagnosis!(
                 NoView,
                 "{who} printed no view of {path} since it started at {since}; the tree has {actual}"
             ),
-            Some((at, _)) => diagnosis!(
+            Some((at, view)) => diagnosis!(
                 StaleView,
                 "{who}'s last view of {path} is {}, printed at {at}; the tree has {actual}, and \
                  has differed from that view for at least {}",
-                excerpt(&view),
+                excerpt(view),
                 duration(within_us)
             ),
         };
         let found = found.about_host(who).about_path(&path);
-        failures.push((run.end, found.with("path", template)));
+        failures.push((now, found.with("path", template)));
     }
     Evaluation::new(examined, format!("views of {template}")).failing(failures)
+}
+
+/// Returns the correct view of `path` when the faults ended, and after each later change, with the
+/// times. `None` if the log is not available.
+fn contents_over_time(run: &Observed<'_>, path: &str, of: ViewedPart) -> Option<Vec<(Time, String)>> {
+    let start = run.commits.first()?.0;
+    let mut applied = txns_committed_by(run, start)?;
+    let mut node = Node::after(run, path, applied);
+    let mut contents = vec![(start, node.view(of))];
+    for (at, _) in run.commits.iter().filter(|(at, _)| *at <= run.end) {
+        let committed = txns_committed_by(run, *at)?;
+        for txn in committed.iter().skip(applied.len()) {
+            node.apply(txn.session, &txn.what);
+            let content = node.view(of);
+            if contents.last().is_some_and(|(_, last)| *last != content) {
+                contents.push((*at, content));
+            }
+        }
+        applied = committed;
+    }
+    Some(contents)
 }

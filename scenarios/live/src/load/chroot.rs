@@ -4,7 +4,7 @@ use crate::load::session::Session;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use zabsim_model::{InitialNode, InitialTree};
-use zabsim_types::{Acl, ClientFrame, CreateMode, Error, Op, Reply, ServerFrame, ZPath, error};
+use zabsim_types::{Acl, CreateMode, Error, Op, Reply, ZPath, error};
 
 /// A node that the clients and their history see as the root.
 #[derive(Clone, Debug)]
@@ -70,77 +70,3 @@ fn create(session: &mut Session) -> Result<Option<Chroot>, Error> {
     Ok(Some(Chroot { path, tree }))
 }
 
-/// Prepends `root` to the paths in a client's frame.
-pub(crate) fn add_root(root: &str, frame: &mut ClientFrame) {
-    let prepend = |path: &mut ZPath| match &**path {
-        "/" => *path = root.into(),
-        _ => *path = format!("{root}{path}").into(),
-    };
-    match frame {
-        ClientFrame::Request { op, .. } => visit_request(op, &prepend),
-        ClientFrame::SetWatches {
-            data,
-            exists,
-            child,
-            persistent,
-            recursive,
-            ..
-        } => {
-            let lists = [data, exists, child, persistent, recursive];
-            lists.into_iter().flatten().for_each(prepend);
-        }
-        ClientFrame::Connect(_) | ClientFrame::Ping => {}
-    }
-}
-
-/// Removes `root` from the paths in a server's frame.
-pub(crate) fn strip_root(root: &str, frame: &mut ServerFrame) {
-    let strip = |path: &mut ZPath| match path.strip_prefix(root) {
-        Some("") => *path = "/".into(),
-        Some(rest) => *path = rest.into(),
-        None => {}
-    };
-    match frame {
-        ServerFrame::Reply {
-            result: Ok(reply), ..
-        } => visit_reply(reply, &strip),
-        ServerFrame::Event { event, .. } => strip(&mut event.path),
-        _ => {}
-    }
-}
-
-/// Calls `visit` with each path in `op`.
-fn visit_request(op: &mut Op, visit: &dyn Fn(&mut ZPath)) {
-    match op {
-        Op::Create { path, .. }
-        | Op::Delete { path, .. }
-        | Op::DeleteContainer { path }
-        | Op::SetData { path, .. }
-        | Op::SetAcl { path, .. }
-        | Op::Check { path, .. }
-        | Op::GetData { path, .. }
-        | Op::Exists { path, .. }
-        | Op::GetChildren { path, .. }
-        | Op::GetAcl { path }
-        | Op::GetAllChildrenNumber { path }
-        | Op::GetEphemerals { prefix: path }
-        | Op::Sync { path, .. }
-        | Op::AddWatch { path, .. }
-        | Op::RemoveWatches { path, .. }
-        | Op::CheckWatches { path, .. } => visit(path),
-        Op::Multi { ops } | Op::MultiRead { ops } => {
-            ops.iter_mut().for_each(|op| visit_request(op, visit));
-        }
-        Op::CloseSession | Op::AddAuth { .. } | Op::WhoAmI | Op::Reconfig { .. } => {}
-    }
-}
-
-/// Calls `visit` with each path in `reply`.
-fn visit_reply(reply: &mut Reply, visit: &dyn Fn(&mut ZPath)) {
-    match reply {
-        Reply::Created { path, .. } | Reply::Synced { path } => visit(path),
-        Reply::Ephemerals { paths } => paths.iter_mut().for_each(visit),
-        Reply::Multi { results } => results.iter_mut().for_each(|it| visit_reply(it, visit)),
-        _ => {}
-    }
-}

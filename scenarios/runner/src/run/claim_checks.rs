@@ -8,7 +8,7 @@
 use zabsim_format::format::Scenario;
 use zabsim_model::CommittedLog;
 use zabsim_model::holders::{calm, terms};
-use zabsim_simulator::first_vacancy;
+use zabsim_simulator::{RequiredHolder, first_vacancy};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::facts::ClaimName;
 use zabsim_types::presentation::WaitingClient;
@@ -121,6 +121,8 @@ pub(crate) fn check_claims(
     // resource during that time.
     let start = Time(generated.clients_start_us());
     let disruptions = [timing.disruptions, &[(Time::ZERO, start)]].concat();
+    // Random faults can end too late in any one run, but other seeds then check the deadline.
+    let is_scripted = !generated.plan.faults.iter().any(|fault| fault.generated) && generated.programs.is_empty();
     for held in &generated.expect.held {
         // Choose the time up to which the resource must have a holder. Scripted clients release
         // everything when the fault period ends, but programs keep running.
@@ -132,7 +134,9 @@ pub(crate) fn check_claims(
             true => timing.programs_end,
             false => start.plus(generated.plan.safety_us),
         };
-        match first_vacancy(held, history, &calm(&disruptions, end), timing.preemptions) {
+        let periods = calm(&disruptions, end);
+        match first_vacancy(held, history, &periods, timing.preemptions) {
+            Ok(None) if is_scripted => unchecked.extend(cut_short(held, history, &periods)),
             Ok(gap) => found.extend(gap.map(|gap| Finding {
                 verdict: Verdict::Stuck,
                 ..Finding::new(CheckKind::Liveness, Class::Claim, gap.due, gap.diagnosis())
@@ -141,6 +145,22 @@ pub(crate) fn check_claims(
         }
     }
     (found, unchecked)
+}
+
+/// Returns a doubt if the resource had no holder during the whole last fault-free period, which
+/// ended before its deadline.
+fn cut_short(held: &RequiredHolder, history: &[HistoryEvent], periods: &[(Time, Time)]) -> Option<Diagnosis> {
+    let (from, until) = *periods.last()?;
+    let is_vacant = terms(history, &held.what).iter().all(|term| term.until.is_some_and(|end| end <= from));
+    is_vacant.then(|| {
+        diagnosis!(
+            NoFaultFreePeriod,
+            "{} has no holder from {from} to the end at {until}, which precedes its deadline; \
+             increase `duration` or decrease `within`",
+            quoted(&held.what)
+        )
+        .with("claim", &held.what)
+    })
 }
 
 /// Describes a deadlock in which a client waits behind another of its own lock nodes, or returns

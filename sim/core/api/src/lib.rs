@@ -53,7 +53,7 @@ pub mod strategy;
 pub mod testing;
 
 pub use testing::{Setup, Sim, check, ensemble, simulate};
-pub use zabsim_engine::directed::error::{Error, Result};
+pub use zabsim_client::{Error, Result};
 pub use zabsim_engine::directed::process::ProcessHandle;
 pub use zabsim_engine::directed::rng::SimRng;
 pub use zabsim_engine::faults::PROFILES;
@@ -68,7 +68,7 @@ pub use rand;
 /// The asynchronous ZooKeeper client that [`Sim::connect`] returns.
 pub mod client {
     pub use zabsim_client::{
-        Call, Claim, Client, ClientError, Either, Loss, Multi, MultiRead, Notice, Notices, Outcome,
+        Call, Claim, Client, ClientError, Either, IntoPath, Loss, Multi, MultiRead, Notice, Notices, Outcome,
         Reconfig, SessionState, Sleep, UntilState, Watch, WatchStream, Watched, join, join_all,
         select, select_all,
     };

@@ -33,6 +33,7 @@
 //! `madsim::time`, `madsim::rand` and `madsim::task`. zabsim seeds madsim from the run and advances
 //! its clock with virtual time. Each process is a node of `madsim::net`. A timer can fire up to one
 //! millisecond late. Code that does not use madsim behaves the same with and without the flag.
+//! Add `--cfg tokio_unstable` to make `tokio::select!` follow the seed.
 //!
 //! # A lock
 //!
@@ -118,15 +119,20 @@ mod assertions;
 pub(crate) mod branch;
 pub(crate) mod call;
 mod closure;
+mod command;
+mod determinism;
 mod events;
+mod evidence;
 mod exercise;
 mod location;
+pub(crate) mod logging;
 #[cfg(feature = "proptest")]
 pub(crate) mod property;
 mod regressions;
 mod reporter;
 mod requests;
 pub(crate) mod session;
+mod sharing;
 mod shrinking;
 mod store;
 mod verify;
@@ -152,11 +158,12 @@ use zabsim_types::Time;
 /// See [`testing`](crate::testing) for examples, and [`ensemble`] to add random faults.
 ///
 /// zabsim calls `test` on the run's own thread, so its future may hold an `Rc`. It calls `test`
-/// more than once for a seed to record, shrink or confirm a failure.
+/// twice for the first seed, to check that the seed determines the run, and again to record, shrink
+/// or confirm a failure.
 ///
 /// # Panics
-/// If the test panics or returns an error, a check fails, the run stops making progress, or `seeds`
-/// is empty.
+/// If the test panics or returns an error, a check fails, a run stops making progress, a seed does
+/// not reproduce, the runs leave a part of the test unexercised, or `seeds` is empty.
 #[track_caller]
 pub fn simulate<F, Fut>(seeds: impl IntoIterator<Item = u64>, test: F)
 where

@@ -14,6 +14,11 @@ use zabsim_types::{ClaimEnd, SessionId, Time};
 /// renewed the claim.
 #[must_use = "the claim ends when this value is dropped"]
 pub struct Claim {
+    /// `None` in production, where nothing checks a claim.
+    _open: Option<OpenClaim>,
+}
+
+struct OpenClaim {
     port: Port,
     /// The name of the claimed resource.
     what: Arc<str>,
@@ -21,19 +26,43 @@ pub struct Claim {
     number: u64,
 }
 
+/// The other claims that a claim may overlap.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Sharing {
+    /// No other claim.
+    Exclusive,
+    /// Any number of other shared claims.
+    Shared,
+    /// Other counted claims, up to this number of holders in total.
+    Counted(u32),
+}
+
 impl Client {
     /// Declares that this program holds `what` from now on. Call it before acting as the holder,
     /// and drop the result afterward.
     #[track_caller]
     pub fn claim(&self, what: &str) -> Claim {
-        self.claim_until(what, ClaimEnd::ByWord)
+        self.claim_until(what, ClaimEnd::ByWord, Sharing::Exclusive)
+    }
+
+    /// Like [`Client::claim`], for a reader. The claim may overlap other shared claims, but no
+    /// exclusive one.
+    #[track_caller]
+    pub fn claim_shared(&self, what: &str) -> Claim {
+        self.claim_until(what, ClaimEnd::ByWord, Sharing::Shared)
+    }
+
+    /// Like [`Client::claim`], for one permit of a resource that allows this number of `holders`.
+    #[track_caller]
+    pub fn claim_one_of(&self, what: &str, holders: u32) -> Claim {
+        self.claim_until(what, ClaimEnd::ByWord, Sharing::Counted(holders))
     }
 
     /// Like [`Client::claim`], but the claim is a lease that ends after `lease` unless renewed by
     /// another call.
     #[track_caller]
     pub fn claim_for(&self, what: &str, lease: Duration) -> Claim {
-        self.claim_until(what, ClaimEnd::After(Time::micros(lease)))
+        self.claim_until(what, ClaimEnd::After(Time::micros(lease)), Sharing::Exclusive)
     }
 
     /// Like [`Client::claim`], but the claim also ends with the current session. Use it when an
@@ -42,35 +71,39 @@ impl Client {
     pub fn claim_in_session(&self, what: &str) -> Claim {
         match self.session() {
             SessionId::NONE => self.claim(what),
-            session => self.claim_until(what, ClaimEnd::WithSession(session)),
+            session => self.claim_until(what, ClaimEnd::WithSession(session), Sharing::Exclusive),
         }
     }
 
     /// Starts a claim on `what` that lasts until it is dropped, or until `end` at the latest.
     #[track_caller]
-    fn claim_until(&self, what: &str, end: ClaimEnd) -> Claim {
-        let (mut inner, what) = (self.port().lock(), Arc::<str>::from(what));
+    fn claim_until(&self, what: &str, end: ClaimEnd, sharing: Sharing) -> Claim {
+        let mut inner = self.port().lock();
+        if inner.is_in_production() {
+            return Claim { _open: None };
+        }
+        let what = Arc::<str>::from(what);
         let number = inner.next_untraced_id();
         inner.latest_claims.insert(what.clone(), number);
-        inner.claim_places.insert(what.clone(), Location::caller());
+        inner.claim_places.insert(what.clone(), (Location::caller(), sharing));
         inner.queue_command(Command::Claim {
             what: what.clone(),
             end: Some(end),
         });
         let port = self.port().clone();
-        Claim { port, what, number }
+        Claim { _open: Some(OpenClaim { port, what, number }) }
     }
 }
 
 impl Port {
-    /// Returns the line of code that has most recently claimed `what`.
+    /// Returns the line of code that has most recently claimed `what`, and that claim's sharing.
     #[doc(hidden)]
-    pub fn place_of_claim(&self, what: &Arc<str>) -> Option<&'static Location<'static>> {
+    pub fn place_of_claim(&self, what: &Arc<str>) -> Option<(&'static Location<'static>, Sharing)> {
         self.lock().claim_places.get(what).copied()
     }
 }
 
-impl Drop for Claim {
+impl Drop for OpenClaim {
     fn drop(&mut self) {
         let (mut inner, what) = (self.port.lock(), self.what.clone());
         if inner.latest_claims.get(&what) == Some(&self.number) {

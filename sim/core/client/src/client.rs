@@ -10,7 +10,7 @@
 mod operations;
 
 use crate::bugs::BreakableRules;
-use crate::port::{AbandonedNode, Notice, SessionState, Watched, wake};
+use crate::port::{AbandonedNode, Activity, Notice, SessionState, Watched, wake};
 use crate::{ClientError, Command, Outcome, Port};
 use std::future::Future;
 use std::pin::Pin;
@@ -98,7 +98,7 @@ impl Client {
 
     /// Returns the session's current state.
     pub fn state(&self) -> SessionState {
-        self.port.lock().state
+        self.port.lock().trusted_state()
     }
 
     /// Waits until the session's state satisfies `wanted`, which may already be the case. The
@@ -125,9 +125,10 @@ impl Client {
 
     // The clock and the history.
 
-    /// Returns the current time on the client's clock.
+    /// Returns the time on the client's monotonic clock. In a simulation, that is virtual time. In
+    /// production, it starts at the wall clock's Unix time when the process first connects.
     pub fn now(&self) -> Time {
-        self.port.lock().now
+        self.port.lock().current_time()
     }
 
     /// Returns a future that resolves after `duration` on the client's clock.
@@ -237,6 +238,7 @@ impl Call {
                 Err(error) => Err(error),
             },
             Outcome::Lost { error, sent, .. } => {
+                self.port.lock().note_place(Activity::LostRequest);
                 let error = self.to_error(error, sent);
                 if !error.is_ambiguous() && error != ClientError::AuthFailed {
                     self.port.lock().log_unsent(self.call);
@@ -394,7 +396,8 @@ impl Drop for WatchStream {
     }
 }
 
-/// A stream of watch events and session state changes, from [`Client::notices`].
+/// A stream of watch events and session state changes, from [`Client::notices`]. It keeps the
+/// latest 100,000 unread ones.
 pub struct Notices {
     port: Port,
     /// The subscriber's ID in the port.

@@ -69,7 +69,25 @@ impl fmt::Display for ClientError {
     }
 }
 
-impl std::error::Error for ClientError {}
+impl std::error::Error for ClientError {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        let is_lost = matches!(self, ClientError::ConnectionLoss { .. } | ClientError::SessionExpired);
+        is_lost.then_some(&ContactLost)
+    }
+}
+
+/// The source of a lost connection or session. It identifies such an error inside a wrapper that
+/// forwards only the source, as `anyhow` and `#[error(transparent)]` do.
+#[derive(Debug)]
+pub struct ContactLost;
+
+impl fmt::Display for ContactLost {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the client lost contact with ZooKeeper")
+    }
+}
+
+impl std::error::Error for ContactLost {}
 
 impl ClientError {
     /// Whether the request may have taken effect despite the error.

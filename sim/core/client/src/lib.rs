@@ -1,4 +1,4 @@
-//! A ZooKeeper client for simulation: a sans-IO session, an async API that works on any executor,
+//! The ZooKeeper client of simulations and of production: a sans-IO session, an async API that works on any executor,
 //! and coordination [`recipes`].
 //!
 //! The crate has three layers:
@@ -6,8 +6,8 @@
 //! 1. [`Session`] takes one [`Input`] and returns a list of [`Effect`]s. It implements the session
 //!    protocol: connecting, reattaching to another server, FIFO pipelining, pings, watch
 //!    re-registration, connection loss and expiry.
-//! 2. [`Port`] and [`Client`] are the two ends of a mailbox between a driver, such as the
-//!    simulator, and a program. The program calls the `async` methods of `Client`. The driver takes
+//! 2. [`Port`] and [`Client`] are the two ends of a mailbox between a driver, which is the
+//!    simulator or `zabsim-tokio`, and a program. The program calls the `async` methods of `Client`. The driver takes
 //!    [`Command`]s from the `Port` and delivers their outcomes, which wakes the program. Neither
 //!    end sleeps, spawns tasks or reads a clock.
 //! 3. The recipes, such as locks and queues, are ordinary programs that use a [`Client`].
@@ -31,9 +31,11 @@ mod claim;
 mod client;
 mod combine;
 mod error;
+mod failure;
 mod frame_len;
 mod log_attachment;
 mod multi;
+mod path;
 mod port;
 pub mod recipes;
 mod session;
@@ -44,11 +46,13 @@ pub use frame_len::reply_len;
 pub use log_attachment::attach_log;
 
 pub use api::*;
-pub use claim::Claim;
+pub use claim::{Claim, Sharing};
 pub use client::{Call, Client, Discarded, Notices, Sleep, UntilState, Watch, WatchStream};
 pub use combine::{Either, join, join_all, select, select_all};
-pub use error::ClientError;
+pub use error::{ClientError, ContactLost};
+pub use failure::{Error, Result};
+pub use path::IntoPath;
 pub use multi::{Multi, MultiRead, Reconfig};
-pub use port::{Notice, Port, ReadyList, SessionState, Watched};
+pub use port::{Activity, Locks, Notice, Place, Port, ReadyList, SessionState, WallClock, Watched};
 pub use recipes::loss::Loss;
 pub use session::Session;

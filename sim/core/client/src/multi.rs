@@ -1,7 +1,8 @@
 //! Builders for compound requests: multi, multiRead and reconfig.
 
+use crate::IntoPath;
 use crate::api::to_data;
-use zabsim_types::{Acl, CreateMode, Op, ZPath};
+use zabsim_types::{Acl, CreateMode, Op};
 
 /// A list of writes and version checks that succeed or fail together, under one zxid.
 ///
@@ -28,20 +29,20 @@ impl Multi {
     }
 
     /// Adds a `create` with an open ACL.
-    pub fn create(self, path: impl Into<ZPath>, data: impl AsRef<[u8]>, mode: CreateMode) -> Multi {
+    pub fn create(self, path: impl IntoPath, data: impl AsRef<[u8]>, mode: CreateMode) -> Multi {
         self.create_acl(path, data, mode, Acl::OPEN)
     }
 
     /// Adds a `create` with the given ACL.
     pub fn create_acl(
         self,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
         data: impl AsRef<[u8]>,
         mode: CreateMode,
         acl: Acl,
     ) -> Multi {
         self.with_op(Op::Create {
-            path: path.into(),
+            path: path.into_path(),
             data: to_data(data),
             mode,
             with_stat: false,
@@ -50,26 +51,26 @@ impl Multi {
     }
 
     /// Adds a `delete`. A version of −1 matches any.
-    pub fn delete(self, path: impl Into<ZPath>, version: i32) -> Multi {
+    pub fn delete(self, path: impl IntoPath, version: i32) -> Multi {
         self.with_op(Op::Delete {
-            path: path.into(),
+            path: path.into_path(),
             version,
         })
     }
 
     /// Adds a `setData`. A version of −1 matches any.
-    pub fn set_data(self, path: impl Into<ZPath>, data: impl AsRef<[u8]>, version: i32) -> Multi {
+    pub fn set_data(self, path: impl IntoPath, data: impl AsRef<[u8]>, version: i32) -> Multi {
         self.with_op(Op::SetData {
-            path: path.into(),
+            path: path.into_path(),
             data: to_data(data),
             version,
         })
     }
 
     /// Adds a check that the node exists and has `version`.
-    pub fn check(self, path: impl Into<ZPath>, version: i32) -> Multi {
+    pub fn check(self, path: impl IntoPath, version: i32) -> Multi {
         self.with_op(Op::Check {
-            path: path.into(),
+            path: path.into_path(),
             version,
         })
     }
@@ -111,17 +112,17 @@ impl MultiRead {
     }
 
     /// Adds a `getData`.
-    pub fn get_data(self, path: impl Into<ZPath>) -> MultiRead {
+    pub fn get_data(self, path: impl IntoPath) -> MultiRead {
         self.with_op(Op::GetData {
-            path: path.into(),
+            path: path.into_path(),
             watch: false,
         })
     }
 
     /// Adds a `getChildren`.
-    pub fn get_children(self, path: impl Into<ZPath>) -> MultiRead {
+    pub fn get_children(self, path: impl IntoPath) -> MultiRead {
         self.with_op(Op::GetChildren {
-            path: path.into(),
+            path: path.into_path(),
             watch: false,
             with_stat: false,
         })

@@ -47,14 +47,18 @@
 //! ```
 
 mod cleanup;
+mod clocks;
 mod holds;
 mod id_map;
+mod inspection;
 mod logging;
 mod notices;
 mod persistent_watches;
 
 pub(crate) use cleanup::{AbandonedNode, child_path};
-pub(crate) use holds::{HoldKind, HoldRefused};
+pub use clocks::WallClock;
+pub(crate) use holds::{HoldKind, HoldRefused, LATCH_MARKER};
+pub use inspection::{Activity, Locks, Place};
 
 use crate::api_log::LogWriter;
 use crate::bugs::BreakableRules;
@@ -167,8 +171,8 @@ pub enum Watched {
         /// The event's kind and path.
         event: WatchEvent,
     },
-    /// A persistent watch was re-registered on a new connection. It missed any changes made while
-    /// the client was disconnected.
+    /// A persistent watch may have missed changes, because it was re-registered on a new connection,
+    /// or because 100,000 events were unread.
     SetAgain,
     /// The session ended, which removed the watch. A disconnection alone does not remove it.
     SessionEnded,
@@ -340,8 +344,17 @@ pub(crate) struct Inner {
     first_tokens: SortedMap<ZPath, Zxid>,
     /// The number of the latest [`Claim`](crate::Claim) on each resource that is still claimed.
     pub(crate) latest_claims: SortedMap<Arc<str>, u64>,
-    /// The line of code that has most recently claimed each resource.
-    pub(crate) claim_places: SortedMap<Arc<str>, &'static std::panic::Location<'static>>,
+    /// The line of code that has most recently claimed each resource, and that claim's sharing.
+    pub(crate) claim_places: SortedMap<Arc<str>, (&'static std::panic::Location<'static>, crate::Sharing)>,
+    /// The GUID, the path and the start of each acquisition that is waiting.
+    contenders: Vec<(Arc<str>, ZPath, Time)>,
+    /// Where the program waits and has lost requests, or `None` unless the driver has asked for it.
+    places: Option<Vec<Place>>,
+    /// The connection to real time, or `None` in a simulation.
+    real: Option<clocks::RealTime>,
+    /// The wall clock of a simulated client.
+    wall_clock: WallClock,
+    has_read_wall_clock: bool,
     /// The API log, or `None` if the driver keeps none or the process has crashed.
     pub(crate) log: Option<LogWriter>,
     /// The last result of [`Inner::next_untraced_id`].
@@ -357,6 +370,9 @@ struct PollBudget {
     /// resolve even though the budget is used up.
     has_yielded: bool,
 }
+
+/// The maximum number of unread events of one stream.
+const UNREAD_MAX: usize = 100_000;
 
 /// The number of futures that may resolve before the program must yield.
 const READY_POLLS_MAX: u32 = 10_000;
@@ -497,6 +513,11 @@ impl Inner {
             first_tokens: SortedMap::new(),
             latest_claims: SortedMap::new(),
             claim_places: SortedMap::new(),
+            contenders: Vec::new(),
+            places: None,
+            real: None,
+            wall_clock: WallClock::default(),
+            has_read_wall_clock: false,
             log: None,
             last_untraced_id: 0,
         }
@@ -510,6 +531,9 @@ impl Inner {
         }
         if let (true, Some((ready_list, number))) = (self.commands.is_empty(), &self.ready_list) {
             ready_list.lock().push(*number);
+        }
+        if let (true, Some(real)) = (self.commands.is_empty(), &self.real) {
+            real.driver.wake_by_ref();
         }
         self.commands.push(command);
     }
@@ -526,7 +550,9 @@ impl Inner {
 
     /// Queues a command that records `event` in the history.
     pub(crate) fn record(&mut self, event: RecipeEvent) {
-        self.queue_command(Command::Record(event));
+        if !self.is_in_production() {
+            self.queue_command(Command::Record(event));
+        }
     }
 
     /// Runs `poll`, but first yields if too many futures have resolved without waiting.
@@ -542,6 +568,7 @@ impl Inner {
             return Poll::Pending;
         }
         let polled = poll(self, cx);
+        self.note_wait(cx, polled.is_pending());
         if polled.is_ready() {
             self.budget.resolved += 1;
             self.budget.has_yielded = false;

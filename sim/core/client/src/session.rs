@@ -141,6 +141,12 @@ pub struct Session {
     watches: Watches,
     /// The credentials that servers have accepted.
     identities: Vec<Identity>,
+    /// The number of `identities` that the driver has configured. A rejection does not remove them.
+    configured_identities: usize,
+    /// The number of connections that have failed since the last handshake.
+    failures: u32,
+    /// The longest delay between connection attempts, in microseconds.
+    reconnect_us_max: u64,
     /// When a server last responded.
     last_received_at: Time,
     /// When the last frame was sent.
@@ -208,6 +214,9 @@ impl Session {
         );
         Session {
             timeout_ms: config.timeout_ms,
+            reconnect_us_max: config.reconnect_us,
+            configured_identities: 0,
+            failures: 0,
             config,
             frame_bytes_max: FRAME_BYTES_MAX,
             link: Link::None,
@@ -252,6 +261,18 @@ impl Session {
     pub fn with_first_xid(self, first_xid: i32) -> Session {
         assert!(first_xid > 0, "requests are numbered from 1");
         Session { first_xid, ..self }
+    }
+
+    /// Doubles the delay between connection attempts each time that all servers have failed, up to
+    /// this number of microseconds.
+    pub fn with_backoff(self, reconnect_us_max: u64) -> Session {
+        Session { reconnect_us_max, ..self }
+    }
+
+    /// Sends these credentials on every connection of every session, before any request.
+    pub fn add_credentials(&mut self, scheme: Arc<str>, auth: Arc<str>) {
+        self.identities.insert(self.configured_identities, (scheme, auth));
+        self.configured_identities += 1;
     }
 
     /// Abandons a session if the reply to its close is lost, as ZooKeeper's clients do. The client
@@ -505,6 +526,7 @@ impl Session {
         self.timeout_ms = reply.timeout_ms;
         self.link = Link::Up { server };
         self.conn += 1;
+        self.failures = 0;
         out.push(Effect::Changed {
             session: self.id,
             change: SessionChange::Connected {
@@ -589,7 +611,7 @@ impl Session {
         else {
             // This is the reply to resent credentials, which may be rejected this time.
             if result == Err(ErrorCode::AuthFailed) {
-                self.identities.clear();
+                self.identities.truncate(self.configured_identities);
                 self.fail_authentication(out);
             }
             return;

@@ -94,15 +94,14 @@ def _watch_children(test_file: str, module: Any) -> None:
     module.BaseProcess.start = start
 
 
-def _watch_gather(test_file: str, module: Any) -> None:
-    """Warn about a failed assertion that `asyncio.gather` returns instead of raising."""
+def _watch_gather(module: Any) -> None:
+    """Fail at an assertion that `asyncio.gather` returns instead of raising."""
     original = module.gather
 
     def on_done(future: Any) -> None:
         if not future.cancelled() and future.exception() is None:
             for error in filter(is_assertion, future.result()):
-                text = describe(error, test_file)
-                report_once(f"{WARNING} a task raised {text}, which gather returned as a value")
+                fail(error)
 
     @functools.wraps(original)
     def gather(*tasks: Any, **options: Any) -> Any:
@@ -138,6 +137,6 @@ def watch(test_file: str) -> None:
     os._exit = on_exit
     before(sys, "unraisablehook", on_unraisable)
     on_import("multiprocessing.process", functools.partial(_watch_children, test_file))
-    on_import("asyncio", functools.partial(_watch_gather, test_file))
+    on_import("asyncio", _watch_gather)
     stored_failures.watch(test_file)
     _watch_logging(test_file)

@@ -1,4 +1,4 @@
-//! The client's end of a connection, for testing servers.
+//! The client's end of a connection.
 
 use crate::error::{Cause, DecodeError, EncodeError};
 use crate::frames::Frames;
@@ -19,6 +19,7 @@ pub struct ClientConnection {
     output: Vec<u8>,
     /// The xid and opcode of each unanswered request.
     pending: VecDeque<(Xid, i32)>,
+    frame_bytes_max: usize,
 }
 
 impl ClientConnection {
@@ -30,7 +31,19 @@ impl ClientConnection {
             input: Frames::default(),
             output: Vec::new(),
             pending: VecDeque::new(),
+            // A reply may exceed the server's size limit for requests.
+            frame_bytes_max: i32::MAX as usize,
         }
+    }
+
+    /// Rejects a frame with more than this number of bytes, before its body arrives.
+    pub fn with_frame_bytes_max(self, frame_bytes_max: usize) -> ClientConnection {
+        ClientConnection { frame_bytes_max, ..self }
+    }
+
+    /// Returns the bytes to send to the server. The caller removes those that it has written.
+    pub fn output(&mut self) -> &mut Vec<u8> {
+        &mut self.output
     }
 
     /// Encodes a frame for [`take_output`](Self::take_output). The first frame must be a
@@ -59,8 +72,7 @@ impl ClientConnection {
     /// Decodes the next frame, or returns `None` if it has not fully arrived. The connection is
     /// unusable after an error.
     pub fn poll_frame(&mut self) -> Result<Option<ServerFrame>, DecodeError> {
-        // Accept any length, because a reply may exceed the server's size limit for requests.
-        let most = i32::MAX as usize;
+        let most = self.frame_bytes_max;
         let frame = self.input.next(most).map_err(|length| DecodeError {
             record: "frame",
             field: "length",

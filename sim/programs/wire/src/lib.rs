@@ -2,7 +2,7 @@
 //!
 //! - [`ServerConnection`] translates between a client's socket and a server that uses the types of
 //!   `zabsim-types`.
-//! - [`ClientConnection`] is the client's end, for testing servers.
+//! - [`ClientConnection`] is the client's end.
 //! - [`Tap`] decodes both directions of a connection without changing them.
 //! - [`sasl`] verifies, relays and observes DIGEST-MD5 logins.
 //! - [`QuorumStream`] and [`Txn`] decode the traffic between servers.

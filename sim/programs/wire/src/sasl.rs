@@ -9,6 +9,7 @@
 mod digest_md5;
 
 use digest_md5::Response;
+pub use digest_md5::respond;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -140,9 +141,7 @@ impl Login {
             }
             Sasl::Relay => {
                 self.problem = kerberos;
-                let auth: String = token.iter().copied().map(char::from).collect();
-                let (scheme, auth) = (SASL_TOKEN.into(), auth.into());
-                return Step::Relay(Op::AddAuth { scheme, auth });
+                return Step::Relay(token_request(token));
             }
             Sasl::Verify {
                 accounts,
@@ -180,6 +179,13 @@ impl Login {
 /// Whether `token` has the ASN.1 tag of an initial GSSAPI token (RFC 2743, section 3.1).
 pub(crate) fn is_kerberos(token: &[u8]) -> bool {
     token.first() == Some(&0x60)
+}
+
+/// Returns the request that carries `token` to a real server.
+pub fn token_request(token: &[u8]) -> Op {
+    let auth: String = token.iter().copied().map(char::from).collect();
+    let (scheme, auth) = (SASL_TOKEN.into(), auth.into());
+    Op::AddAuth { scheme, auth }
 }
 
 /// Returns the token that `op` relays, or `None` if it is another request.

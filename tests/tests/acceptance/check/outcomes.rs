@@ -276,7 +276,7 @@ fn a_cas_that_returns_false_did_not_find_the_expected_value() {
     };
     let explanation = "returned false, but the register held the expected value 1";
     assert_output(&check(history("ok"), &[]), 1, &[explanation]);
-    assert_output(&check(history("fail"), &[]), 0, &[]);
+    assert_output(&check(history("fail"), &[]), 6, &["no read succeeded"]);
 }
 
 #[test]

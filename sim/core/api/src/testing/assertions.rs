@@ -26,18 +26,20 @@ pub(super) fn source(test: &Location<'_>) -> Option<String> {
     fs::read_to_string(candidates.find(|path| path.is_file())?).ok()
 }
 
+/// Whether `source` has an assertion outside its comments.
+pub(super) fn has_assertion(source: &str) -> bool {
+    let mut code = source.lines().map(str::trim_start).filter(|line| !line.starts_with("//"));
+    code.any(|line| ASSERTIONS.iter().any(|assertion| line.contains(assertion)))
+}
+
 /// Whether a test checks nothing about its clients: its `source` has no assertion, and its
 /// `history` has no use of a recipe and no claim. A claim is a client's declaration that it holds a
 /// resource exclusively.
 ///
 /// The whole file is searched, because a test may assert in a helper function.
 pub(super) fn checks_no_client(source: &str, history: &[HistoryEvent]) -> bool {
-    let mut code = source.lines().map(str::trim_start);
-    let asserts = code.any(|line| {
-        !line.starts_with("//") && ASSERTIONS.iter().any(|assertion| line.contains(assertion))
-    });
     let mut events = history.iter();
-    !asserts
+    !has_assertion(source)
         && !events.any(|event| matches!(event.kind, HistoryKind::Recipe(_) | HistoryKind::Claim(_)))
 }
 

@@ -1,7 +1,8 @@
 //! Identifies a call of `check` or `run`, so that another process can find it again.
 
+use std::sync::OnceLock;
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::panic::Location;
 use std::path::{Path, PathBuf};
@@ -15,6 +16,8 @@ struct Calls {
     locations: Vec<&'static Location<'static>>,
     /// The calls that have not returned, because they panicked.
     unfinished: Vec<u32>,
+    /// The indexes of the locations at which a seed has been executed twice.
+    repeated: BTreeSet<u32>,
     /// The warnings that have been printed.
     warnings: Vec<String>,
     /// The end of the search at each location, by the index of that location.
@@ -44,40 +47,52 @@ pub(super) fn thread_name() -> Option<String> {
     std::thread::current().name().map(String::from)
 }
 
-/// Begins a call at `location`. It counts as failed unless `end` follows.
-pub fn begin(location: &'static Location<'static>) -> TestCall {
+/// Describes the running test, without the position of a call in it.
+pub(super) fn identify() -> TestCall {
+    static FEATURES: OnceLock<Option<Vec<String>>> = OnceLock::new();
     let program = std::env::current_exe().unwrap_or_default();
     let stem = program.file_stem().unwrap_or_default().to_string_lossy();
     let (target, _) = stem.rsplit_once('-').unwrap_or_default();
-    let package = env_var("CARGO_PKG_NAME").unwrap_or_default();
     let output = output_directory().unwrap_or_default();
+    TestCall {
+        features: FEATURES.get_or_init(|| features(&program)).clone(),
+        package: env_var("CARGO_PKG_NAME").unwrap_or_default(),
+        target: target.into(),
+        name: thread_name().filter(|name| name != "main").unwrap_or_default(),
+        profile: output.file_name().unwrap_or_default().to_string_lossy().into(),
+        call: 0,
+        location: 0,
+        failed_calls: Vec::new(),
+        input: None,
+    }
+}
+
+/// Begins a call at `location`. It counts as failed unless `end` follows.
+pub fn begin(location: &'static Location<'static>) -> TestCall {
     CALLS.with_borrow_mut(|calls| {
         if !calls.locations.contains(&location) {
             calls.locations.push(location);
         }
         let call = TestCall {
-            features: features(&program),
-            package,
-            target: target.into(),
-            name: thread_name().filter(|it| it != "main").unwrap_or_default(),
-            profile: output
-                .file_name()
-                .unwrap_or_default()
-                .to_string_lossy()
-                .into(),
             call: calls.count,
-            location: calls
-                .locations
-                .iter()
-                .take_while(|it| **it != location)
-                .count() as u32,
+            location: calls.locations.iter().take_while(|known| **known != location).count() as u32,
             failed_calls: calls.unfinished.clone(),
-            input: None,
+            ..identify()
         };
         calls.unfinished.push(calls.count);
         calls.count += 1;
         call
     })
+}
+
+/// Returns whether no earlier call at the location of `call` has repeated a seed.
+pub(super) fn must_repeat(call: &TestCall) -> bool {
+    CALLS.with_borrow_mut(|calls| calls.repeated.insert(call.location))
+}
+
+/// Returns the places at which the test has made calls.
+pub(super) fn locations() -> Vec<&'static Location<'static>> {
+    CALLS.with_borrow(|calls| calls.locations.clone())
 }
 
 /// Ends the latest call without a failure.

@@ -1,5 +1,9 @@
 //! Executes the closure of `simulate` or `check`, and checks the deadlines of its claims.
 
+use zabsim_engine::spec::seed::short_seed;
+use zabsim_driver::SEED_VARIABLE;
+use super::logging::{self, Log};
+use super::{call, command, sharing, store};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use zabsim_driver::cargo::Execution;
@@ -7,7 +11,7 @@ use zabsim_engine::directed::sim::Sim;
 use zabsim_engine::directed::{LocalBody, ProcessFaults, TestCode, run_test};
 use zabsim_engine::environment::executor::{BoxFuture, is_inside_runtime};
 use zabsim_engine::record::vacancy::first_vacancy;
-use zabsim_engine::run::{RunOptions, RunOutcome};
+use zabsim_engine::run::{RunOptions, RunOutcome, Watchdog};
 use zabsim_engine::spec::{AIMED_PROFILE, RequiredHolder};
 use zabsim_engine::verification::Variation;
 use zabsim_guarantees::holders::calm;
@@ -21,7 +25,20 @@ pub(super) struct Closure<'a> {
     has_run: AtomicBool,
     /// Whether the faults that are aimed at processes replace the generated ones.
     replaces_faults: bool,
+    /// The name of the test, and the command that runs it.
+    test: (String, String),
+    /// Whether zabsim takes the `tracing` events. Otherwise they go to the test's own subscriber.
+    collects_events: bool,
 }
+
+/// The variables of madsim's own tests that would change a run, each with its replacement.
+const MADSIM_VARIABLES: [(&str, &str); 5] = [
+    ("MADSIM_TEST_SEED", "set ZABSIM_SEED"),
+    ("MADSIM_TEST_NUM", "set ZABSIM_SEEDS"),
+    ("MADSIM_TEST_TIME_LIMIT", "use `sim.timeout`"),
+    ("MADSIM_TEST_CONFIG", "call `NetSim::current().update_config` in the test"),
+    ("MADSIM_ALLOW_SYSTEM_THREAD", "test code that needs threads with `programs()`"),
+];
 
 impl<'a> Closure<'a> {
     /// Prepares the runs of a test with these deadlines and this profile of random faults.
@@ -32,7 +49,14 @@ impl<'a> Closure<'a> {
             "zabsim cannot run inside another simulation, because it starts madsim itself\n\
              hint: use #[test] and a plain `fn` instead of #[madsim::test]"
         );
+        for (name, replacement) in MADSIM_VARIABLES.into_iter().filter(|_| cfg!(madsim)) {
+            let is_unset = call::env_var(name).is_none();
+            assert!(is_unset, "{name} does not apply to a zabsim test\nhint: unset it, and {replacement}");
+        }
+        let test = call::identify();
         Closure {
+            test: (store::name_of(&test).into(), command::of(&test)),
+            collects_events: call::env_var("RUST_LOG").is_none(),
             held: held.iter().map(|it| (it, false.into())).collect(),
             has_run: false.into(),
             replaces_faults: profile == AIMED_PROFILE,
@@ -60,9 +84,25 @@ impl<'a> Closure<'a> {
 
     fn execution<'b>(&'b self, run: Variation, code: TestCode<'b>) -> Execution<'b> {
         Box::new(move |capture, record| {
+            let ((name, command), seed) = (&self.test, short_seed(run.seed));
+            let watchdog = Watchdog::new(format!("{name}: seed {seed}"), format!("{SEED_VARIABLE}={seed} {command}"));
+            let (log, is_first) = (Log::default(), AtomicBool::new(true));
+            let logged;
+            let code = match code {
+                TestCode::Local(create) if self.collects_events => {
+                    // A control run creates the body again.
+                    logged = |sim| {
+                        logging::install((record && is_first.swap(false, Relaxed)).then(|| log.clone()));
+                        create(sim)
+                    };
+                    TestCode::Local(&logged)
+                }
+                code => code,
+            };
             let options = RunOptions {
                 capture: capture.unwrap_or_default(),
                 record,
+                watchdog: Some(watchdog),
                 ..RunOptions::default()
             };
             let faults = run.aimed.map(|selection| ProcessFaults {
@@ -70,6 +110,10 @@ impl<'a> Closure<'a> {
                 replaces_faults: self.replaces_faults,
             });
             let mut outcome = run_test(code, &run.plan, run.seed, faults, options);
+            outcome.test.events = log.take();
+            if let (Verdict::Pass, Some(found)) = (outcome.report.verdict, sharing::first_excess(&outcome, &run.plan)) {
+                outcome.decide(vec![found], Verdict::Pass);
+            }
             self.check_holders(&mut outcome);
             // A run that passes is neither saved nor printed.
             if outcome.report.verdict != Verdict::Pass {

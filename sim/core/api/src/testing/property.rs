@@ -9,7 +9,7 @@ use super::closure::Closure;
 use super::exercise::Exercise;
 use super::reporter::Reporter;
 use super::session::{or_fail, scripted};
-use super::{Setup, SetupInternals, Sim, call, requests, store};
+use super::{Setup, SetupInternals, Sim, call, determinism, requests, store};
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use std::cell::RefCell;
@@ -111,6 +111,13 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
             runs += 1;
             let tree = self.tree(seed)?;
             let outcome = self.execute(seed, tree.current(), &mut exercise)?;
+            if runs == 1 && outcome.report.violation.is_none() {
+                let mut runs = [outcome.clone(), self.execute(seed, tree.current(), &mut Exercise::default())?];
+                runs.iter_mut().filter(|run| run.report.violation.is_none()).for_each(RunOutcome::redact);
+                if let Some(difference) = determinism::difference(&runs[0], &runs[1]) {
+                    return Err(error!("seed {seed}: FAIL\n{}", shown(&difference)));
+                }
+            }
             if let Some(violation) = outcome.report.violation {
                 let recipe = self.shrink(seed, tree, &violation.check, selection.deadline)?;
                 let seed = Some(seed);
@@ -132,7 +139,7 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
             self.deadlines.take().transpose()?;
         }
         self.reporter.print(&format!("{runs} inputs passed"));
-        self.reporter.report_exercise(&exercise)
+        self.reporter.report_exercise(&exercise, self.variables.seed.is_none())
     }
 
     /// If a command or `ZABSIM_VERIFY` asks for a saved failure, returns that failure's input. The
@@ -170,9 +177,16 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
     fn tree(&self, seed: u64) -> Result<S::Tree, Error> {
         let key = [seed.to_le_bytes(); 4].concat();
         let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &key);
-        let tree = self
-            .strategy
-            .new_tree(&mut TestRunner::new_with_rng(Config::default(), rng));
+        // These are proptest's defaults. They affect the input, so no variable may override them.
+        let config = Config {
+            cases: 256,
+            max_local_rejects: 65_536,
+            max_global_rejects: 1_024,
+            max_flat_map_regens: 1_000_000,
+            max_default_size_range: 100,
+            ..Config::default()
+        };
+        let tree = self.strategy.new_tree(&mut TestRunner::new_with_rng(config, rng));
         tree.map_err(|reason| error!("the strategy generated no input for seed {seed}: {reason}"))
     }
 
@@ -253,10 +267,8 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
         if recipe.digest.is_empty() {
             recipe.digest = digest([&*text]);
         } else if recipe.digest != digest([&*text]) {
-            self.reporter.warn(
-                "warning: a strategy has changed, so a saved failure runs with another input\n\
-                 hint: write the input that failed into a test of its own",
-            );
+            return Err(error!("undecided: a strategy has changed, so it no longer generates the saved input")
+                .hint("write the input that failed into a test of its own, and delete the saved failure"));
         }
         let call = TestCall {
             input: Some(recipe.to_string()),

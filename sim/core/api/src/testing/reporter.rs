@@ -1,8 +1,8 @@
 //! Produces a test's output: failure messages, and warnings about what was not checked.
 
-use super::assertions::{checks_no_client, source};
+use super::assertions::{checks_no_client, has_assertion, source};
 use super::exercise::Exercise;
-use super::{branch, call, events, location, store};
+use super::{branch, call, command, evidence, location, store};
 use std::borrow::Cow;
 use std::cell::{Cell, OnceCell};
 use std::io::{self, Write};
@@ -16,7 +16,7 @@ use zabsim_engine::spec::ProgramOutline;
 use zabsim_engine::spec::seed::{parse_seed, short_seed};
 use zabsim_types::behavior::title;
 use zabsim_types::cause::Code;
-use zabsim_types::run::Verdict;
+use zabsim_types::run::{RunReport, Verdict};
 use zabsim_types::text::by_name;
 use zabsim_types::visible::shown;
 use zabsim_types::{Error, counted};
@@ -50,10 +50,20 @@ pub(super) struct Address {
 pub(super) struct Failure {
     /// A one-line summary.
     pub(super) line: String,
-    /// The full message, with the events and the commands that reproduce and explain the run.
-    pub(super) full: String,
+    /// The seed, the violation and the bug.
+    heading: String,
+    /// The events and the code that led to the violation.
+    pub(super) evidence: String,
+    /// The commands that reproduce and explain the run.
+    commands: String,
     /// The directory of the run, if it was saved.
     pub(super) saved: Option<PathBuf>,
+}
+
+impl Failure {
+    pub(super) fn message(&self) -> String {
+        [&*self.heading, &self.evidence, &self.commands].concat()
+    }
 }
 
 impl Reporter {
@@ -67,23 +77,16 @@ impl Reporter {
         }
     }
 
-    /// Returns the command that runs the test, and if `is_exact`, no test with a longer name.
-    pub(super) fn command(&self, is_exact: bool) -> String {
-        // Without its flag, a test of madsim is not even compiled.
-        let flags = call::env_var("RUSTFLAGS").filter(|flags| flags.contains("madsim"));
-        let cargo = flags.map_or("cargo".into(), |flags| format!("RUSTFLAGS={flags:?} cargo"));
-        match &*self.test.name {
-            "" => format!("{cargo} test"),
-            name if is_exact => format!("{cargo} test {name} -- --exact"),
-            name => format!("{cargo} test {name}"),
-        }
+    /// Returns the command that runs exactly this test.
+    pub(super) fn command(&self) -> String {
+        command::of(&self.test)
     }
 
     pub(super) fn verify_command(&self, seed: u64) -> String {
         format!(
             "{VERIFY_VARIABLE}={} {}",
             short_seed(seed),
-            self.command(true)
+            self.command()
         )
     }
 
@@ -97,7 +100,7 @@ impl Reporter {
             name: format!("seed {seed}{with}{assignment}"),
             command: format!(
                 "{SEED_VARIABLE}={seed}{assignment} {}",
-                self.command(branch.is_some())
+                self.command()
             ),
             directory: store::directory(&self.test, &seed),
             branch,
@@ -119,37 +122,18 @@ impl Reporter {
         }
         let outcome = &*outcome;
         let (report, names) = (&outcome.report, ProgramOutline::all_names(&case.programs()));
-        let is_test_panic = report
-            .cause()
-            .is_some_and(|cause| cause.code == Code::TestPanicked);
-        let condensed = report
-            .cause()
-            .and_then(|cause| cause.presentation().condensed);
-        let (word, violation) = match &report.violation {
-            _ if reason.is_some() => (Verdict::Fail.word(), reason.unwrap_or_default().into()),
-            // A failed assertion is an ordinary failure, not a crash of the simulator.
-            Some(violation) if is_test_panic => (Verdict::Fail.word(), violation.message.clone()),
-            Some(violation) => (
-                report.verdict.word(),
-                format!(
-                    "{}: {}",
-                    violation.check,
-                    by_name(condensed.as_ref().unwrap_or(&violation.message))
-                ),
-            ),
-            None => (report.verdict.word(), "no check failed".to_string()),
-        };
-        let timeline = match events::leading_to_failure(report, &names).join("\n") {
-            none if none.is_empty() => none,
-            lines => format!("\nevents that led to it:\n{lines}"),
+        let (word, violation) = match reason {
+            Some(reason) => (Verdict::Fail.word(), reason.into()),
+            None => describe_violation(report),
         };
         let (seed, command) = (short_seed(case.seed), &address.command);
-        let mut full = format!(
-            "seed {seed}: {word}\n{}{}{}\nreproduce with: {command}",
+        let heading = format!(
+            "seed {seed}: {word}\n{}{}{}",
             shown(&violation),
             shown(&reason.map_or_else(|| describe_bug(outcome), |_| String::new())),
-            shown(&timeline),
+            evidence::hint(outcome).map(|hint| format!("\nhint: {hint}")).unwrap_or_default(),
         );
+        let mut commands = format!("\nreproduce with: {command}");
         let script = case.listed(outcome).script();
         let mut record = Record::new(&self.test, script, case.failure(outcome).as_ref());
         let aimed = match outcome.test.has_replaced_faults {
@@ -171,10 +155,10 @@ impl Reporter {
                     let location = saved
                         .insert(store::relative_to_working_dir(location))
                         .display();
-                    full += &format!("\nexplain with: zabsim explain {location}");
-                    full += &format!("\nHTML report: zabsim report {location} --out run.html");
+                    commands += &format!("\nexplain with: zabsim explain {location}");
+                    commands += &format!("\nHTML report: zabsim report {location} --out run.html");
                 }
-                Err(problem) => full += &format!("\ncannot save the run: {problem}"),
+                Err(problem) => commands += &format!("\ncannot save the run: {problem}"),
             }
         }
         let line = format!(
@@ -182,7 +166,7 @@ impl Reporter {
             address.name,
             shown(violation.lines().next().unwrap_or_default())
         );
-        Failure { line, full, saved }
+        Failure { line, heading, evidence: evidence::of(outcome, &names), commands, saved }
     }
 
     /// Prints text that `--show-output` displays.
@@ -201,13 +185,21 @@ impl Reporter {
         }
     }
 
-    /// Warns about the parts of a passing test that no run has exercised.
-    pub(super) fn report_exercise(&self, exercise: &Exercise) -> Result<(), Error> {
+    /// Fails if a part of the test has not been exercised. If the runs are not `all_seeds` of the
+    /// test, that is only a warning.
+    pub(super) fn report_exercise(&self, exercise: &Exercise, all_seeds: bool) -> Result<(), Error> {
         exercise.require_names()?;
-        for warning in exercise.warnings() {
-            self.warn_once(&format!("warning: {}", shown(&warning)));
+        let gaps = exercise.gaps(&|| self.source().is_some_and(has_assertion));
+        let (errors, warnings): (Vec<_>, Vec<_>) = gaps.into_iter().partition(|gap| all_seeds && !gap.depends_on_seed);
+        for warning in warnings {
+            self.warn_once(&format!("warning: {}", shown(&warning.text)));
         }
-        Ok(())
+        let errors = Vec::from_iter(errors.iter().map(|gap| format!("undecided: {}", shown(&gap.text))));
+        if errors.is_empty() { Ok(()) } else { Err(errors.join("\n").into()) }
+    }
+
+    fn source(&self) -> Option<&str> {
+        self.source.get_or_init(|| source(self.location)).as_deref()
     }
 
     /// Like [`Self::warn`], unless an earlier call of the test had the same warning.
@@ -239,11 +231,7 @@ impl Reporter {
                  hint: call `client.claim(\"{lock}\")` while a client holds it"
             ));
         }
-        let source = self
-            .source
-            .get_or_init(|| source(self.location))
-            .as_deref()?;
-        checks_no_client(source, &outcome.history).then(|| {
+        checks_no_client(self.source()?, &outcome.history).then(|| {
             format!(
                 "only the servers were checked, because {} has no assertion and no client made \
                  a claim",
@@ -251,6 +239,20 @@ impl Reporter {
             )
         })
     }
+}
+
+/// Returns the word for a run's verdict, and the description of its violation.
+pub(super) fn describe_violation(report: &RunReport) -> (&'static str, String) {
+    let (Some(violation), cause) = (&report.violation, report.cause().unwrap_or_default()) else {
+        return (report.verdict.word(), "no check failed".into());
+    };
+    // A failed assertion is an ordinary failure, not a crash of the simulator.
+    if cause.code == Code::TestPanicked {
+        return (Verdict::Fail.word(), violation.message.clone());
+    }
+    let condensed = cause.presentation().condensed;
+    let message = by_name(condensed.as_ref().unwrap_or(&violation.message));
+    (report.verdict.word(), format!("{}: {message}", violation.check))
 }
 
 /// Returns the lines with the behavior, the code and the remedy of a run's bug, each after a newline.

@@ -1,13 +1,15 @@
 //! One call of `simulate`, `check` or `run`: passes the test to the driver, and translates its
 //! events.
 
+use zabsim_engine::run::RunOutcome;
+use std::borrow::Cow;
 use super::call::{self, SavedFailure, env_var};
 use super::exercise::Exercise;
-use super::reporter::{Address, Failure, Reporter, summary};
-use super::{branch, regressions, requests, shrinking, store, verify};
+use super::reporter::{Address, Failure, Reporter, describe_violation, summary};
+use super::{branch, determinism, evidence, regressions, requests, shrinking, store, verify};
 use std::panic::{Location, resume_unwind};
 use std::path::Path;
-use zabsim_driver::cargo::{Case, Code, REQUEST_VARIABLE, Run, Runs, Script};
+use zabsim_driver::cargo::{Case, Code, REQUEST_VARIABLE, Record, Run, Runs, Script};
 use zabsim_driver::{
     Derivable, Event, Options, Reason, RunResult, SEED_VARIABLE, Selection, SetOutcome, Subject,
     Summary, Variables, cores, outputs,
@@ -173,6 +175,7 @@ impl Session<'_> {
     }
 
     pub(super) fn run_regressions(&self, reporter: &Reporter) -> Result<(), Error> {
+        regressions::require_tests(&reporter.test)?;
         for (file, case) in regressions::select(&reporter.test, &self.test)? {
             let selection = Selection::chosen(case.seed..=case.seed);
             let result = self.run_set(reporter, &case, &selection, Source::Regression(&file));
@@ -196,11 +199,15 @@ impl Session<'_> {
             .next()
             .filter(|_| self.variables.is_guided() && !is_regression);
         let (mut lines, mut first, mut exercise) = (Vec::new(), None, Exercise::default());
+        let mut repeated = None;
         let mut on_event = |event: Event<'_, Run>| match event {
             Event::Run(result, run) => {
                 self.report_run(reporter, result, run, source);
                 if test.test_programs().is_none() && result.failure().is_none() {
                     exercise.add(&run.case, &run.outcome);
+                    if !is_regression && call::must_repeat(&reporter.test) {
+                        repeated = Some((run.case.clone(), run.outcome.clone(), source.address(reporter, run)));
+                    }
                 }
             }
             Event::Failure(result, run) => {
@@ -214,7 +221,7 @@ impl Session<'_> {
                     .filter(|it| it.reason != Reason::Violation)
                     .map(|it| &*it.summary);
                 let command = address.command.clone();
-                let failure = reporter.failure(&run.case, &run.outcome, address, reason);
+                let mut failure = reporter.failure(&run.case, &run.outcome, address, reason);
                 if self.variables.is_search() {
                     // The harness would hold the message back until the test ends, hours later.
                     reporter.warn(&format!("{}\nreproduce with: {command}", failure.line));
@@ -223,26 +230,26 @@ impl Session<'_> {
                 if first.is_some() {
                     return;
                 }
-                let mut message = failure.full.clone();
+                let is_closure = test.test_programs().is_none();
+                let difference = is_closure.then(|| self.repeat(&run.case, &run.outcome)).flatten();
+                let is_random = test.profile().is_some() || matches!(source, Source::Branch(_));
+                let (script, threads) = (known.map(|record| record.script), self.options().threads);
+                let shrunk = (is_random && reason.is_none() && difference.is_none())
+                    .then(|| shrinking::shrunk(&reporter.test, &run, script, self.code, threads, selection.deadline))
+                    .flatten();
+                if let Some(difference) = difference {
+                    failure.evidence += &format!("\nerror: {}", shown(&difference));
+                } else if is_closure && reason.is_some() {
+                    failure.evidence += &format!("\n{}", determinism::HINTS);
+                } else if is_closure && let Some(evidence) = self.final_evidence(reporter, &run.case, shrunk.as_ref()) {
+                    failure.evidence = evidence;
+                }
+                let mut message = failure.message();
                 if failure.saved.is_some() && !is_regression {
                     let command = reporter.verify_command(run.case.seed);
                     message += &format!("\nverify a fix with: {command}");
                 }
-                let is_random = test.profile().is_some() || matches!(source, Source::Branch(_));
-                let (script, threads) = (known.map(|record| record.script), self.options().threads);
-                if is_random
-                    && reason.is_none()
-                    && let Some(record) = shrinking::shrunk(
-                        &reporter.test,
-                        &run,
-                        script,
-                        self.code,
-                        threads,
-                        selection.deadline,
-                    )
-                {
-                    message += &shrinking::report(&record, failure.saved.as_deref());
-                }
+                message.extend(shrunk.map(|record| shrinking::report(&record, failure.saved.as_deref())));
                 replace_repeated(reporter, result, failure);
                 first = Some(message);
             }
@@ -260,8 +267,13 @@ impl Session<'_> {
             reporter.warn(&format!("warning: {}", shown(warning)));
         }
         let Some(message) = first else {
+            if let Some((case, outcome, address)) = repeated
+                && let Some(difference) = self.repeat(&case, &outcome)
+            {
+                return Err(error!("{}: FAIL\n{}\nreproduce with: {}", address.name, shown(&difference), address.command));
+            }
             if !is_regression {
-                reporter.report_exercise(&exercise)?;
+                reporter.report_exercise(&exercise, self.variables.seed.is_none())?;
             }
             return Ok(summary);
         };
@@ -269,6 +281,29 @@ impl Session<'_> {
             true => Err(error!("{}\n\n{message}", list_failures(&summary, &lines))),
             false => Err(message.into()),
         }
+    }
+
+    /// Executes `case` again, and describes how that differs from its `outcome`, if it does.
+    fn repeat(&self, case: &Case, outcome: &RunOutcome) -> Option<String> {
+        let mut again = (self.code)(case.variation())(None, false);
+        // Only a failed run is masked, and a difference must show no secret.
+        let mut first = Cow::Borrowed(outcome);
+        if again.report.trace_hash != outcome.report.trace_hash {
+            [first.to_mut(), &mut again].into_iter().filter(|run| run.report.violation.is_none()).for_each(RunOutcome::redact);
+        }
+        determinism::difference(&first, &again)
+    }
+
+    /// Executes the failed `case`, or its `shrunk` form, for the last time, and returns what led to
+    /// its violation. `None` if it passes.
+    fn final_evidence(&self, reporter: &Reporter, case: &Case, shrunk: Option<&Record>) -> Option<String> {
+        let case = shrunk.map_or(Ok(case.clone()), |record| case.with_script(&record.script)).ok()?;
+        reporter.print("zabsim: the output below is that of the failing execution");
+        let outcome = (self.code)(case.variation())(None, true);
+        outcome.report.violation.as_ref()?;
+        let (_, violation) = describe_violation(&outcome.report);
+        let heading = shrunk.map(|_| format!("\nwith the shrunk faults: {}", shown(&violation)));
+        Some(heading.unwrap_or_default() + &evidence::of(&outcome, &[]))
     }
 
     fn report_run(&self, reporter: &Reporter, result: &RunResult, run: &Run, source: Source<'_>) {
@@ -298,7 +333,7 @@ impl Source<'_> {
             Source::Seeds => reporter.address(seed, run.choice.map(|_| branch::text(&run.case))),
             Source::Branch(text) => reporter.address(seed, Some(text.replace('\'', "\\u0027"))),
             Source::Regression(file) => Address {
-                command: reporter.command(false),
+                command: reporter.command(),
                 directory: store::directory(
                     &reporter.test,
                     &format!(

@@ -27,7 +27,11 @@ pub(super) fn name_of(test: &TestCall) -> &str {
 /// Returns the directory for a failed run, or `None` outside Cargo's target directory. `run` is its
 /// seed or the name of its regression.
 pub(super) fn directory(test: &TestCall, run: &str) -> Option<PathBuf> {
-    let target = output_directory()?.parent()?.to_owned();
+    let mut target = output_directory()?.parent()?.to_owned();
+    // nextest deletes the directory into which it has extracted an archive.
+    if target.iter().any(|part| part.to_string_lossy().starts_with("nextest-archive-")) {
+        target = Path::new(&env_var("CARGO_MANIFEST_DIR")?).join("target");
+    }
     let name = name_of(test)
         .replace("::", "-")
         .replace([' ', '/', '\\'], "-");
@@ -54,6 +58,13 @@ pub(super) fn read_record(file: &Path) -> Result<Record, Error> {
 
 /// Returns the adopted regressions of the test's function, in the order of their files.
 pub(super) fn regressions(test: &TestCall) -> Result<Vec<(PathBuf, Record)>, Error> {
+    let mut all = all_regressions()?;
+    all.retain(|(_, record)| record.test.has_same_test(test));
+    Ok(all)
+}
+
+/// Returns the adopted regressions of the package, in the order of their files.
+pub(super) fn all_regressions() -> Result<Vec<(PathBuf, Record)>, Error> {
     let directory = Path::new(&env_var("CARGO_MANIFEST_DIR").unwrap_or_default()).join(REGRESSIONS);
     let entries = match fs::read_dir(&directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -64,9 +75,7 @@ pub(super) fn regressions(test: &TestCall) -> Result<Vec<(PathBuf, Record)>, Err
         if file.extension().is_some_and(|it| it == "toml") {
             let record = read_record(&file)
                 .map_err(|error| error.hint("restore or delete this regression"))?;
-            if record.test.has_same_test(test) {
-                found.insert(found.partition_point(|it| it.0 < file), (file, record));
-            }
+            found.insert(found.partition_point(|(other, _)| *other < file), (file, record));
         }
     }
     Ok(found)

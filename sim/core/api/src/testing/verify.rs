@@ -129,7 +129,7 @@ pub(super) fn verify(
         let (case, outcome) = &failed.details;
         return Err(error!(
             "{summary}a variation with {}",
-            reporter.failure(case, outcome, address, None).full
+            reporter.failure(case, outcome, address, None).message()
         ));
     }
     if result.verdict() != Verdict::Pass {

@@ -2,6 +2,7 @@
 //!
 //! `deleteContainer` has no method, because only servers issue it.
 
+use crate::IntoPath;
 use super::{Client, Watch, WatchStream};
 use crate::api::to_data;
 use crate::{ClientError, Multi, MultiRead, Reconfig};
@@ -15,7 +16,7 @@ impl Client {
     /// Creates a node with an open ACL. Returns its path, including any sequence number.
     pub async fn create(
         &self,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
         data: impl AsRef<[u8]>,
         mode: CreateMode,
     ) -> Result<ZPath, ClientError> {
@@ -25,13 +26,13 @@ impl Client {
     /// Creates a node with the given ACL. Returns its path, including any sequence number.
     pub async fn create_acl(
         &self,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
         data: impl AsRef<[u8]>,
         mode: CreateMode,
         acl: Acl,
     ) -> Result<ZPath, ClientError> {
         let op = Op::Create {
-            path: path.into(),
+            path: path.into_path(),
             data: to_data(data),
             mode,
             with_stat: false,
@@ -46,12 +47,12 @@ impl Client {
     /// Creates a node with an open ACL, and returns its path and stat (`create2`).
     pub async fn create_stat(
         &self,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
         data: impl AsRef<[u8]>,
         mode: CreateMode,
     ) -> Result<(ZPath, Stat), ClientError> {
         let op = Op::Create {
-            path: path.into(),
+            path: path.into_path(),
             data: to_data(data),
             mode,
             with_stat: true,
@@ -94,9 +95,9 @@ impl Client {
     }
 
     /// Deletes a childless node if its version is `version`. A `version` of −1 matches any.
-    pub async fn delete(&self, path: impl Into<ZPath>, version: i32) -> Result<(), ClientError> {
+    pub async fn delete(&self, path: impl IntoPath, version: i32) -> Result<(), ClientError> {
         let op = Op::Delete {
-            path: path.into(),
+            path: path.into_path(),
             version,
         };
         match self.request(op).await?.0 {
@@ -109,12 +110,12 @@ impl Client {
     /// −1 matches any.
     pub async fn set_data(
         &self,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
         data: impl AsRef<[u8]>,
         version: i32,
     ) -> Result<Stat, ClientError> {
         let op = Op::SetData {
-            path: path.into(),
+            path: path.into_path(),
             data: to_data(data),
             version,
         };
@@ -125,9 +126,9 @@ impl Client {
     }
 
     /// Returns a node's data and stat.
-    pub async fn get_data(&self, path: impl Into<ZPath>) -> Result<(Data, Stat), ClientError> {
+    pub async fn get_data(&self, path: impl IntoPath) -> Result<(Data, Stat), ClientError> {
         let op = Op::GetData {
-            path: path.into(),
+            path: path.into_path(),
             watch: false,
         };
         data_and_stat(self.request(op).await?.0)
@@ -137,10 +138,10 @@ impl Client {
     /// deleted. Sets no watch if the node does not exist.
     pub async fn get_data_watch(
         &self,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
     ) -> Result<((Data, Stat), Watch), ClientError> {
         let op = Op::GetData {
-            path: path.into(),
+            path: path.into_path(),
             watch: true,
         };
         let (response, watch) = self.request_with_watch(op).await;
@@ -149,9 +150,9 @@ impl Client {
     }
 
     /// Returns a node's stat, or `None` if the node does not exist.
-    pub async fn exists(&self, path: impl Into<ZPath>) -> Result<Option<Stat>, ClientError> {
+    pub async fn exists(&self, path: impl IntoPath) -> Result<Option<Stat>, ClientError> {
         let op = Op::Exists {
-            path: path.into(),
+            path: path.into_path(),
             watch: false,
         };
         optional_stat(self.request(op).await.map(|(reply, _)| reply))
@@ -161,10 +162,10 @@ impl Client {
     /// deleted.
     pub async fn exists_watch(
         &self,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
     ) -> Result<(Option<Stat>, Watch), ClientError> {
         let op = Op::Exists {
-            path: path.into(),
+            path: path.into_path(),
             watch: true,
         };
         let (response, watch) = self.request_with_watch(op).await;
@@ -173,9 +174,9 @@ impl Client {
     }
 
     /// Returns the names of a node's children.
-    pub async fn get_children(&self, path: impl Into<ZPath>) -> Result<Vec<Arc<str>>, ClientError> {
+    pub async fn get_children(&self, path: impl IntoPath) -> Result<Vec<Arc<str>>, ClientError> {
         let op = Op::GetChildren {
-            path: path.into(),
+            path: path.into_path(),
             watch: false,
             with_stat: false,
         };
@@ -185,10 +186,10 @@ impl Client {
     /// Returns the names of a node's children, and the node's stat (`getChildren2`).
     pub async fn get_children_stat(
         &self,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
     ) -> Result<(Vec<Arc<str>>, Stat), ClientError> {
         let op = Op::GetChildren {
-            path: path.into(),
+            path: path.into_path(),
             watch: false,
             with_stat: true,
         };
@@ -200,9 +201,9 @@ impl Client {
     /// deleted, or the node is deleted.
     pub async fn get_children_watch(
         &self,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
     ) -> Result<(Vec<Arc<str>>, Watch), ClientError> {
-        let (names, _, changed) = self.children_with_zxid(path.into()).await?;
+        let (names, _, changed) = self.children_with_zxid(path.into_path()).await?;
         Ok((names, changed))
     }
 
@@ -225,9 +226,9 @@ impl Client {
     /// Waits until this client's server has caught up with its leader. Later reads see at least the
     /// writes that this leader had proposed. With [`SyncMode::Quorum`], later reads see every write
     /// that was committed before the call.
-    pub async fn sync(&self, path: impl Into<ZPath>, mode: SyncMode) -> Result<(), ClientError> {
+    pub async fn sync(&self, path: impl IntoPath, mode: SyncMode) -> Result<(), ClientError> {
         let op = Op::Sync {
-            path: path.into(),
+            path: path.into_path(),
             mode,
         };
         match self.request(op).await?.0 {
@@ -257,8 +258,8 @@ impl Client {
 
     /// Returns a node's ACL and stat. Password hashes are masked unless the caller has the admin
     /// permission.
-    pub async fn get_acl(&self, path: impl Into<ZPath>) -> Result<(Acl, Stat), ClientError> {
-        match self.request(Op::GetAcl { path: path.into() }).await?.0 {
+    pub async fn get_acl(&self, path: impl IntoPath) -> Result<(Acl, Stat), ClientError> {
+        match self.request(Op::GetAcl { path: path.into_path() }).await?.0 {
             Reply::Acl { acl, stat } => Ok((acl, stat)),
             _ => Err(wrong_reply(OpKind::GetAcl)),
         }
@@ -268,12 +269,12 @@ impl Client {
     /// −1 matches any.
     pub async fn set_acl(
         &self,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
         acl: Acl,
         version: i32,
     ) -> Result<Stat, ClientError> {
         let op = Op::SetAcl {
-            path: path.into(),
+            path: path.into_path(),
             acl,
             version,
         };
@@ -315,11 +316,11 @@ impl Client {
     /// removed or the session ends.
     pub async fn add_watch(
         &self,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
         mode: AddWatchMode,
     ) -> Result<WatchStream, ClientError> {
         let op = Op::AddWatch {
-            path: path.into(),
+            path: path.into_path(),
             mode,
         };
         let (response, watch) = self.request_with_watch(op).await;
@@ -336,11 +337,11 @@ impl Client {
     /// event.
     pub async fn remove_watches(
         &self,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
         kind: WatcherType,
     ) -> Result<(), ClientError> {
         let op = Op::RemoveWatches {
-            path: path.into(),
+            path: path.into_path(),
             kind,
         };
         match self.request(op).await?.0 {
@@ -352,11 +353,11 @@ impl Client {
     /// Returns whether this session has a watch of type `kind` on a node, according to the server.
     pub async fn check_watches(
         &self,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
         kind: WatcherType,
     ) -> Result<bool, ClientError> {
         let op = Op::CheckWatches {
-            path: path.into(),
+            path: path.into_path(),
             kind,
         };
         match self.request(op).await {
@@ -372,10 +373,10 @@ impl Client {
     /// Returns the sorted paths of this session's ephemeral nodes that start with `prefix`.
     pub async fn get_ephemerals(
         &self,
-        prefix: impl Into<ZPath>,
+        prefix: impl IntoPath,
     ) -> Result<Vec<ZPath>, ClientError> {
         let op = Op::GetEphemerals {
-            prefix: prefix.into(),
+            prefix: prefix.into_path(),
         };
         match self.request(op).await?.0 {
             Reply::Ephemerals { paths } => Ok(paths),
@@ -386,9 +387,9 @@ impl Client {
     /// Returns the number of a node's descendants.
     pub async fn get_all_children_number(
         &self,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
     ) -> Result<i32, ClientError> {
-        let op = Op::GetAllChildrenNumber { path: path.into() };
+        let op = Op::GetAllChildrenNumber { path: path.into_path() };
         match self.request(op).await?.0 {
             Reply::ChildrenNumber { number } => Ok(number),
             _ => Err(wrong_reply(OpKind::GetAllChildrenNumber)),

@@ -25,7 +25,11 @@ use crate::bugs::BreakableRules;
 use std::task::{Context, Poll, Waker};
 use zabsim_collections::SortedMap;
 use zabsim_types::api_log::{Access, ApiEvent};
-use zabsim_types::{RecipeEvent, RecipeStep, SessionId, ZPath, Zxid};
+use zabsim_types::{RecipeEvent, RecipeStep, SessionId, Time, ZPath, Zxid};
+
+/// The marker of an election's contenders in production, by which Curator's `LeaderLatch` orders
+/// them. A simulation keeps another one, because the names of nodes are part of a saved run.
+pub(crate) const LATCH_MARKER: &str = "-latch-";
 
 /// The kind of hold that a contender waits for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -154,6 +158,7 @@ pub(super) struct Hold {
     /// The fencing token.
     token: Zxid,
     session: SessionId,
+    acquired_at: Time,
     state: HoldState,
     /// The number of times that the hold became uncertain. With this count, a waiter detects a loss
     /// even if the hold recovered between two polls.
@@ -173,6 +178,15 @@ enum HoldState {
 }
 
 impl Hold {
+    /// Returns the path and the time of the acquisition, or `None` if the hold is lost for good.
+    pub(super) fn path_and_start(&self) -> Option<(ZPath, Time)> {
+        (self.state != HoldState::Over).then(|| (self.object.clone(), self.acquired_at))
+    }
+
+    pub(super) fn has_waiters(&self) -> bool {
+        !self.waiters.is_empty()
+    }
+
     fn history_event(&self, step: RecipeStep) -> RecipeEvent {
         RecipeEvent {
             object: self.object.clone(),
@@ -194,7 +208,7 @@ impl Inner {
         if self.session != session || self.pending_close.is_some() {
             return Err(HoldRefused::SessionOver);
         }
-        if !self.state.is_connected() {
+        if !self.trusted_state().is_connected() {
             return Err(HoldRefused::Disconnected);
         }
         let hold = Hold {
@@ -202,6 +216,7 @@ impl Inner {
             kind,
             token,
             session,
+            acquired_at: self.now,
             state: HoldState::Certain,
             losses: 0,
             waiters: SortedMap::new(),
@@ -279,7 +294,7 @@ impl Inner {
     /// Whether the client is connected and, as far as it knows, still has the hold `id`.
     pub(crate) fn is_certain(&self, id: u64) -> bool {
         match self.holds.get(&id).map(|hold| hold.state) {
-            Some(HoldState::Certain) => true,
+            Some(HoldState::Certain) => !self.has_lapsed(),
             Some(HoldState::Uncertain) => !self.bugs.reports_uncertain_holds(),
             Some(HoldState::Over) | None => false,
         }
@@ -311,7 +326,8 @@ impl Inner {
             Some(id) => id,
             None => *waiter.insert(self.next_id()),
         };
-        match self.holds.get_mut(&id) {
+        let has_lapsed = self.has_lapsed();
+        match self.holds.get_mut(&id).filter(|_| !has_lapsed) {
             Some(hold) if hold.state == HoldState::Certain && hold.losses == losses => {
                 let mut waker = hold.waiters.remove(&waiter);
                 store_waker(&mut waker, cx);

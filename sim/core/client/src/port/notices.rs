@@ -88,6 +88,9 @@ impl Inner {
     pub(super) fn notify_subscribers(&mut self, notice: &Notice) -> Vec<Waker> {
         let mut wakers = Vec::new();
         for subscriber in self.subscribers.values_mut() {
+            if subscriber.notices.len() == super::UNREAD_MAX {
+                subscriber.notices.pop_front();
+            }
             subscriber.notices.push_back(notice.clone());
             wakers.extend(subscriber.waker.take());
         }
@@ -197,8 +200,8 @@ impl Inner {
     pub(crate) fn register_state_wait(&mut self, until: fn(SessionState) -> bool) -> u64 {
         let id = self.next_id();
         let mut wait = Wait::default();
-        if until(self.state) {
-            wait.fulfill(self.state);
+        if let Some(state) = [self.trusted_state(), self.state].into_iter().find(|state| until(*state)) {
+            wait.fulfill(state);
         }
         self.state_waits.insert(id, StateWait { until, wait });
         id

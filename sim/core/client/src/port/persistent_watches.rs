@@ -25,6 +25,9 @@ impl Persistent {
         if self.ended {
             return None;
         }
+        if self.events.len() == super::UNREAD_MAX {
+            self.events = [Watched::SetAgain].into();
+        }
         self.events.push_back(watched);
         self.waker.take()
     }

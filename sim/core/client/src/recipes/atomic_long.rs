@@ -34,6 +34,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::logged_call::{logged, update_result};
 use super::retry::{ensure_path, quorum_sync, wait_for_read_write};
 use crate::bugs::BreakableRules;
@@ -58,10 +59,10 @@ struct CounterNode {
 
 impl DistributedAtomicLong {
     /// Returns a handle to the counter at `path`.
-    pub fn new(client: &Client, path: impl Into<ZPath>) -> DistributedAtomicLong {
+    pub fn new(client: &Client, path: impl IntoPath) -> DistributedAtomicLong {
         DistributedAtomicLong {
             client: client.clone(),
-            path: path.into(),
+            path: path.into_path(),
         }
     }
 

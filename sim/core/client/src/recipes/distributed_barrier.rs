@@ -38,6 +38,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::logged_call::{logged, unspecified};
 use super::retry::{ensure_path, quorum_sync, wait_for_read_write};
 use crate::bugs::BreakableRules;
@@ -64,10 +65,10 @@ pub struct DistributedBarrier {
 
 impl DistributedBarrier {
     /// Returns a handle to the barrier at `path`.
-    pub fn new(client: &Client, path: impl Into<ZPath>) -> DistributedBarrier {
+    pub fn new(client: &Client, path: impl IntoPath) -> DistributedBarrier {
         DistributedBarrier {
             client: client.clone(),
-            path: path.into(),
+            path: path.into_path(),
         }
     }
 

@@ -39,6 +39,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::ephemeral_node::EphemeralNode;
 use super::retry::wait_for_read_write;
 use crate::bugs::BreakableRules;
@@ -72,10 +73,10 @@ struct Admitted {
 
 impl DistributedDoubleBarrier {
     /// Returns a handle to the barrier at `path`, which admits at least `size` clients at a time.
-    pub fn new(client: &Client, path: impl Into<ZPath>, size: u32) -> DistributedDoubleBarrier {
+    pub fn new(client: &Client, path: impl IntoPath, size: u32) -> DistributedDoubleBarrier {
         DistributedDoubleBarrier {
             client: client.clone(),
-            path: path.into(),
+            path: path.into_path(),
             size: size.max(1),
         }
     }

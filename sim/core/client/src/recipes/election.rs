@@ -37,6 +37,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::loss::Loss;
 use super::wait_queue::{Contender, Holder, first_contender};
 use crate::port::{HoldKind, child_path};
@@ -65,10 +66,10 @@ pub struct Leader {
 
 impl Election {
     /// Returns a handle to the election at `path`. Other clients can read this candidate's `data`.
-    pub fn new(client: &Client, path: impl Into<ZPath>, data: impl AsRef<[u8]>) -> Election {
+    pub fn new(client: &Client, path: impl IntoPath, data: impl AsRef<[u8]>) -> Election {
         Election {
             client: client.clone(),
-            path: path.into(),
+            path: path.into_path(),
             data: Some(Arc::from(data.as_ref())),
         }
     }

@@ -4,6 +4,7 @@
 //! cannot make side effects exclusive: a holder that is paused past its session timeout resumes and
 //! assumes that it still holds the lock (CURATOR-537).
 
+use crate::IntoPath;
 use crate::Client;
 use crate::bugs::BreakableRules;
 use std::fmt;
@@ -64,9 +65,9 @@ struct State {
 
 impl FencedResource {
     /// Returns a resource guarded by the lock or election at path `object`.
-    pub fn new(object: impl Into<ZPath>) -> FencedResource {
+    pub fn new(object: impl IntoPath) -> FencedResource {
         FencedResource {
-            object: object.into(),
+            object: object.into_path(),
             state: Arc::default(),
         }
     }

@@ -41,6 +41,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::ephemeral_node::EphemeralNode;
 use super::retry::{list_children, wait_for_read_write};
 use super::ring::Ring;
@@ -64,10 +65,10 @@ pub struct GroupMembership {
 
 impl GroupMembership {
     /// Returns a handle to the group at `path`.
-    pub fn new(client: &Client, path: impl Into<ZPath>) -> GroupMembership {
+    pub fn new(client: &Client, path: impl IntoPath) -> GroupMembership {
         GroupMembership {
             client: client.clone(),
-            path: path.into(),
+            path: path.into_path(),
         }
     }
 

@@ -28,6 +28,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::atomic_long::DistributedAtomicLong;
 use super::logged_call::logged;
 use crate::bugs::BreakableRules;
@@ -51,8 +52,8 @@ pub struct IdGenerator {
 impl IdGenerator {
     /// Returns a generator for the counter at `path` that allocates `block` IDs at a time. A
     /// `block` of 0 counts as 1.
-    pub fn new(client: &Client, path: impl Into<ZPath>, block: u32) -> IdGenerator {
-        let path = path.into();
+    pub fn new(client: &Client, path: impl IntoPath, block: u32) -> IdGenerator {
+        let path = path.into_path();
         IdGenerator {
             client: client.clone(),
             counter: DistributedAtomicLong::new(client, path.clone()),

@@ -44,6 +44,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::loss::Loss;
 use super::wait_queue::{Contender, Holder};
 use crate::combine::{Either, select};
@@ -62,10 +63,10 @@ pub struct Lock {
 
 impl Lock {
     /// Returns a handle to the lock at `path`.
-    pub fn new(client: &Client, path: impl Into<ZPath>) -> Lock {
+    pub fn new(client: &Client, path: impl IntoPath) -> Lock {
         Lock {
             client: client.clone(),
-            path: path.into(),
+            path: path.into_path(),
         }
     }
 

@@ -37,6 +37,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::loss::Loss;
 use super::queue::{Queue, list_and_watch, sorted_items};
 use super::retry::read_node;
@@ -55,10 +56,10 @@ pub struct LockingQueue {
 
 impl LockingQueue {
     /// Returns a handle to the queue at `path`.
-    pub fn new(client: &Client, path: impl Into<ZPath>) -> LockingQueue {
+    pub fn new(client: &Client, path: impl IntoPath) -> LockingQueue {
         LockingQueue {
             client: client.clone(),
-            path: path.into(),
+            path: path.into_path(),
         }
     }
 

@@ -26,6 +26,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::lock::{Guard, Lock};
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
@@ -40,9 +41,9 @@ pub struct MultiLock {
 
 impl MultiLock {
     /// Returns a handle to the locks at `paths`. Duplicates are ignored.
-    pub fn new(client: &Client, paths: impl IntoIterator<Item = impl Into<ZPath>>) -> MultiLock {
+    pub fn new(client: &Client, paths: impl IntoIterator<Item = impl IntoPath>) -> MultiLock {
         let mut distinct: Vec<ZPath> = Vec::new();
-        for path in paths.into_iter().map(Into::into) {
+        for path in paths.into_iter().map(IntoPath::into_path) {
             if !distinct.contains(&path) {
                 distinct.push(path);
             }

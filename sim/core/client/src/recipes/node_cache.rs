@@ -30,6 +30,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::retry::{ensure_path, wait_for_read_write};
 use super::tree_cache::{Node, TreeCache};
 use crate::bugs::BreakableRules;
@@ -46,8 +47,8 @@ pub struct NodeCache {
 
 impl NodeCache {
     /// Returns a cache of the node at `path`, which need not exist yet.
-    pub fn new(client: &Client, path: impl Into<ZPath>) -> NodeCache {
-        let path = path.into();
+    pub fn new(client: &Client, path: impl IntoPath) -> NodeCache {
+        let path = path.into_path();
         NodeCache {
             view: TreeCache::new(client, path.clone(), 0),
             path,
@@ -104,10 +105,10 @@ impl NodeCache {
 /// another client's value, so either of two concurrent writers may win.
 pub async fn set(
     client: &Client,
-    path: impl Into<ZPath>,
+    path: impl IntoPath,
     value: impl AsRef<[u8]>,
 ) -> Result<(), ClientError> {
-    let path = path.into();
+    let path = path.into_path();
     loop {
         let failed = match client.set_data(path.clone(), &value, -1).await {
             Ok(_) => return Ok(()),

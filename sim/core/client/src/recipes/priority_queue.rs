@@ -27,12 +27,12 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::queue::{Item, Queue, sorted_items};
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use std::sync::Arc;
 use zabsim_collections::CompactSort;
-use zabsim_types::ZPath;
 
 /// The text before the rank in an item's node name.
 const MARKER: &str = "-rank-";
@@ -46,7 +46,7 @@ pub struct PriorityQueue {
 
 impl PriorityQueue {
     /// Returns a handle to the queue at `path`.
-    pub fn new(client: &Client, path: impl Into<ZPath>) -> PriorityQueue {
+    pub fn new(client: &Client, path: impl IntoPath) -> PriorityQueue {
         PriorityQueue {
             client: client.clone(),
             queue: Queue::new(client, path),

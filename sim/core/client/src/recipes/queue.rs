@@ -38,6 +38,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::logged_call::{logged, unspecified, update_result};
 use super::retry::{ensure_path, list_children, read_node, wait_for_read_write};
 use super::wait_queue::sequence_of;
@@ -70,10 +71,10 @@ pub struct Item {
 
 impl Queue {
     /// Returns a handle to the queue at `path`.
-    pub fn new(client: &Client, path: impl Into<ZPath>) -> Queue {
+    pub fn new(client: &Client, path: impl IntoPath) -> Queue {
         Queue {
             client: client.clone(),
-            path: path.into(),
+            path: path.into_path(),
         }
     }
 

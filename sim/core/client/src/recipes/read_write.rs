@@ -39,6 +39,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::lock::Guard;
 use super::wait_queue::Contender;
 use crate::port::HoldKind;
@@ -54,10 +55,10 @@ pub struct ReadWriteLock {
 
 impl ReadWriteLock {
     /// Returns a handle to the lock at `path`.
-    pub fn new(client: &Client, path: impl Into<ZPath>) -> ReadWriteLock {
+    pub fn new(client: &Client, path: impl IntoPath) -> ReadWriteLock {
         ReadWriteLock {
             client: client.clone(),
-            path: path.into(),
+            path: path.into_path(),
         }
     }
 

@@ -40,6 +40,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::lock::{Guard, Lock};
 use super::logged_call::{logged, unspecified};
 use super::retry::wait_for_read_write;
@@ -52,7 +53,7 @@ use std::ops::Deref;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Poll, Waker};
 use zabsim_types::api_log::Method;
-use zabsim_types::{ErrorCode, ZPath};
+use zabsim_types::{ErrorCode};
 
 /// A handle to the reentrant lock at a path. Clones count as the same holder.
 #[derive(Clone)]
@@ -89,7 +90,7 @@ impl Drop for Acquirer<'_> {
 
 impl ReentrantLock {
     /// Returns a handle to the lock at `path`.
-    pub fn new(client: &Client, path: impl Into<ZPath>) -> ReentrantLock {
+    pub fn new(client: &Client, path: impl IntoPath) -> ReentrantLock {
         ReentrantLock {
             client: client.clone(),
             lock: Lock::new(client, path),

@@ -35,6 +35,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::lock::{Guard, Lock};
 use super::wait_queue::Contender;
 use crate::bugs::BreakableRules;
@@ -57,8 +58,8 @@ pub struct Semaphore {
 impl Semaphore {
     /// Returns a handle to the semaphore at `path` with `permits` permits. A count of 0 is treated
     /// as 1.
-    pub fn new(client: &Client, path: impl Into<ZPath>, permits: u32) -> Semaphore {
-        let path = path.into();
+    pub fn new(client: &Client, path: impl IntoPath, permits: u32) -> Semaphore {
+        let path = path.into_path();
         Semaphore {
             client: client.clone(),
             permits: child_path(&path, "permits"),

@@ -40,6 +40,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::retry::quorum_sync;
 use crate::bugs::BreakableRules;
 use crate::port::child_path;
@@ -94,11 +95,11 @@ pub struct Node {
 impl TreeCache {
     /// Returns an empty cache of the node at `path` and `levels` levels below it. The node need not
     /// exist. [`TreeCache::refresh`] or [`TreeCache::changed`] loads the cache.
-    pub fn new(client: &Client, path: impl Into<ZPath>, levels: u32) -> TreeCache {
+    pub fn new(client: &Client, path: impl IntoPath, levels: u32) -> TreeCache {
         let id = client.port().lock().next_id();
         let view = TreeCache {
             client: client.clone(),
-            path: path.into(),
+            path: path.into_path(),
             levels,
             id,
             nodes: BTreeMap::new(),

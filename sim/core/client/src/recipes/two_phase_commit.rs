@@ -40,6 +40,7 @@
 //! # });
 //! ```
 
+use crate::IntoPath;
 use super::logged_call::{logged, unspecified};
 use super::retry::{ensure_path, wait_for_read_write};
 use crate::bugs::BreakableRules;
@@ -68,10 +69,10 @@ impl TwoPhaseCommit {
     /// Returns a handle to the transaction at `path` with the given participants.
     pub fn new<'a>(
         client: &Client,
-        path: impl Into<ZPath>,
+        path: impl IntoPath,
         participants: impl IntoIterator<Item = &'a str>,
     ) -> TwoPhaseCommit {
-        let path = path.into();
+        let path = path.into_path();
         let participants = participants.into_iter().map(|name| child_path(&path, name));
         TwoPhaseCommit {
             client: client.clone(),

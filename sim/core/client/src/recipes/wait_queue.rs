@@ -32,7 +32,7 @@ pub(super) use holder::Holder;
 use super::logged_call::logged;
 use super::retry::{ensure_path, list_children, read_node, wait_for_read_write};
 use crate::bugs::BreakableRules;
-use crate::port::{AbandonedNode, HoldKind, HoldRefused, child_path};
+use crate::port::{AbandonedNode, HoldKind, HoldRefused, LATCH_MARKER, child_path};
 use crate::{Client, ClientError, Watched};
 use std::sync::Arc;
 use zabsim_types::api_log::{ApiEvent, CallResult, Method};
@@ -154,6 +154,7 @@ impl Contender {
         data: Data,
     ) -> Result<Contender, ClientError> {
         let guid = client.port().lock().next_guid();
+        client.port().lock().begin_contention(&guid, object);
         client.record_step(object, kind.requested_step());
         let mut contender = Contender {
             client: client.clone(),
@@ -170,7 +171,11 @@ impl Contender {
     /// Tries to create the node. Returns false if the node was not created and the caller should
     /// retry.
     async fn create(&mut self, data: &Data) -> Result<bool, ClientError> {
-        let name = format!("{}{}", self.guid, self.kind.marker());
+        let marker = match self.kind {
+            HoldKind::Election if self.client.port().lock().is_in_production() => LATCH_MARKER,
+            kind => kind.marker(),
+        };
+        let name = format!("{}{marker}", self.guid);
         let op = Op::Create {
             path: child_path(&self.object, &name),
             data: data.clone(),
@@ -456,6 +461,7 @@ impl Contender {
         let mut port = self.client.port().lock();
         let token = port.fencing_token(&self.object, own.czxid);
         let hold = port.start_hold(&self.object, self.kind, token, own.owner)?;
+        port.end_contention(&self.guid);
         let object = self.object.clone();
         port.log(ApiEvent::Held { hold, object });
         Ok(RegisteredHold { hold, token })
@@ -494,6 +500,7 @@ impl Contender {
 
 impl Drop for Contender {
     fn drop(&mut self) {
+        self.client.port().lock().end_contention(&self.guid);
         let bugs = self.client.bugs();
         let is_permit = matches!(self.kind, HoldKind::Permit { .. });
         let keeps_node =
@@ -508,7 +515,9 @@ impl Drop for Contender {
 /// Parses the sequence number after `marker` in a node name. It has ten digits, and is negative
 /// after the counter wraps.
 pub(super) fn sequence_of(name: &str, marker: &str) -> Option<i32> {
-    let (_, digits) = name.split_once(marker)?;
+    let is_election = marker == HoldKind::Election.marker();
+    let latch = || name.split_once(LATCH_MARKER).filter(|_| is_election);
+    let (_, digits) = name.split_once(marker).or_else(latch)?;
     digits.parse().ok()
 }
 

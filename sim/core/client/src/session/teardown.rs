@@ -78,7 +78,9 @@ impl Session {
         if self.config.reconnect_us == 0 {
             return self.connect_to_next(now, out);
         }
-        let until = now.plus(self.config.reconnect_us);
+        let rounds = (self.failures / self.config.servers.len() as u32).min(16);
+        self.failures = self.failures.saturating_add(1);
+        let until = now.plus((self.config.reconnect_us << rounds).min(self.reconnect_us_max));
         self.link = Link::Waiting { until };
     }
 

@@ -84,7 +84,8 @@ impl<'a> Runs<'a> {
     fn add_recording(&self, run: &mut Run) {
         if run.outcome.recording.is_none() && self.test.test_programs().is_none() {
             let recorded = (self.code)(run.case.variation())(None, true);
-            if recorded.report.trace_hash == run.outcome.report.trace_hash {
+            let (first, second) = (&run.outcome.report, &recorded.report);
+            if (&first.trace_hash, first.verdict) == (&second.trace_hash, second.verdict) {
                 run.outcome = recorded;
             }
         }

@@ -2,7 +2,6 @@
 //! Fault injection ends when the test returns, unless it has started processes. The run then
 //! finishes with the same checks as any other run.
 
-pub mod error;
 pub mod extension;
 pub mod process;
 pub mod raw_connection;
@@ -12,15 +11,15 @@ pub mod task;
 
 use crate::environment::executor::{self, BoxFuture};
 use crate::record::holders::Holders;
-use crate::run::{RunOptions, RunOutcome, Runtime, finish, simulate};
+use crate::run::{RunOptions, RunOutcome, Runtime, Watchdog, finish, simulate};
 use crate::simulator::test_requests::{TestChannel, TestRequest};
-use crate::simulator::{Simulator, TestMode};
+use crate::simulator::{Ending, Simulator, TestMode};
 use crate::spec::{FaultSelection, Plan, TEST_US_MAX};
 use send_wrapper::SendWrapper;
 use sim::Sim;
 use std::future::Future;
 use std::pin::Pin;
-use zabsim_types::Time;
+use zabsim_types::{Time, diagnosis};
 use zabsim_types::run::Verdict;
 
 /// A directed test that has not started. It is `Send` even if the closure that created it is not.
@@ -45,7 +44,7 @@ impl DirectedTest {
 }
 
 /// The body of a test that need not be `Send`.
-pub type LocalBody = Pin<Box<dyn Future<Output = error::Result>>>;
+pub type LocalBody = Pin<Box<dyn Future<Output = zabsim_client::Result>>>;
 
 /// The code of a test.
 pub enum TestCode<'a> {
@@ -129,13 +128,10 @@ fn execute(
     let mode = TestMode {
         has_exact_clocks: local.is_some(),
         is_control,
+        tracks_places: options.record,
     };
-    let mut holders = Holders::default();
-    let drive = |simulator: &mut Simulator| {
-        let first_seed = simulator.seed;
-        simulator
-            .clients
-            .set_executor(executor::for_test(first_seed));
+    let (mut holders, watchdog) = (Holders::default(), options.watchdog.clone());
+    let run = |simulator: &mut Simulator, first_seed: u64| {
         if let Some(faults) = faults {
             simulator.clients.aim_at_processes(
                 simulator.seed,
@@ -146,19 +142,38 @@ fn execute(
         }
         simulator.start(Vec::new());
         let test = start(code, first_seed);
+        if let Some(watchdog) = &watchdog {
+            watchdog.attach(simulator.clients.step_counter(), test.channel.clone());
+        }
         if let Err(ending) = simulator.run_test(test.channel, test.body, mode, TEST_US_MAX) {
             return ending;
         }
         if simulator.clients.has_test_processes() {
+            let watchdog = watchdog.as_ref();
             let control = local
                 .filter(|_| !is_control)
-                .map(|create| move |until| control_run(create, (plan, first_seed), until));
+                .map(|create| move |until| control_run(create, (plan, first_seed), watchdog, until));
             holders = simulator.finish_processes(control.as_ref().map(|run| run as _));
         }
         if !simulator.control.is_halted() && simulator.faults.are_healed() {
             simulator.heal_test();
         }
         finish(simulator)
+    };
+    let drive = |simulator: &mut Simulator| {
+        let seed = simulator.seed;
+        simulator.clients.set_executor(executor::for_test(seed));
+        let (ending, has_real_tasks) = executor::with_seeded_select(seed, || run(simulator, seed));
+        let problem = if has_real_tasks {
+            "a task was spawned on the real tokio, so it never ran\n\
+             hint: depend on madsim-tokio under the name `tokio`, or spawn with `Sim::current().spawn`"
+        } else if simulator.clients.were_woken_from_outside() {
+            "a thread outside the simulation woke a task, so the run depends on real time\n\
+             hint: do that work in a task, or test the code as a program with `programs()`"
+        } else {
+            return ending;
+        };
+        Ending::Panicked(diagnosis!(TestPanicked, "{problem}").with_error(problem))
     };
     let outcome = simulate(plan, seed, options, Box::new(drive));
     (outcome, holders)
@@ -193,6 +208,7 @@ fn start(code: TestCode<'_>, seed: u64) -> DirectedTest {
 fn control_run(
     create: &(dyn Fn(Sim) -> LocalBody + Sync),
     (plan, seed): (&Plan, u64),
+    watchdog: Option<&Watchdog>,
     until: Time,
 ) -> Option<Holders> {
     let plan = Plan {
@@ -202,6 +218,7 @@ fn control_run(
         ..plan.clone()
     };
     let code = TestCode::Local(create);
-    let (outcome, holders) = execute(code, (&plan, seed), None, RunOptions::default(), true);
+    let options = RunOptions { watchdog: watchdog.map(Watchdog::for_control_run), ..RunOptions::default() };
+    let (outcome, holders) = execute(code, (&plan, seed), None, options, true);
     (outcome.report.verdict == Verdict::Pass).then_some(holders)
 }

@@ -1,6 +1,5 @@
 //! The API for a test's processes. `simulator/clients/test_processes.rs` runs them.
 
-use super::error::Result;
 use super::sim::Sim;
 use crate::environment::executor::BoxFuture;
 use crate::simulator::test_requests::{ProcessEnd, ProcessExit, TestChannel, TestRequest};
@@ -10,7 +9,7 @@ use std::future::Future;
 use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::Duration;
-use zabsim_client::Client;
+use zabsim_client::{Client, Result};
 use zabsim_types::cause::without_copy_number;
 
 /// The maximum number of processes of a test.
@@ -23,9 +22,10 @@ impl Sim {
     /// Starts a process, which opens a session and calls `main` with its client.
     ///
     /// Faults pause a process, cut it off, expire its session, lose its requests and replies, and
-    /// crash it. A pause stops all its tasks. A crash drops them without any cleanup in ZooKeeper,
-    /// and the restart calls `main` again with a new client. Variables that `main` captures
-    /// survive, like a disk. The process can use the clock and the timers of its client, of
+    /// stop or crash it. A pause stops all its tasks. A graceful stop drops them and closes the
+    /// session. A crash runs no destructor before the run has its verdict. A restart calls `main`
+    /// again with a new client. Variables that `main` captures survive, like a disk.
+    /// The process can use the clock and the timers of its client, of
     /// [`Sim::current`] or of madsim, which all behave the same.
     ///
     /// | Result of `main` | Effect |
@@ -33,6 +33,8 @@ impl Sim {
     /// | `Ok` | The process closes its session and ends |
     /// | A lost connection or session, a timeout or an I/O error, after a fault | It closes its session, and restarts after 1 s |
     /// | Any other error, or a panic | The test fails |
+    ///
+    /// The error of a [detached task](Self::spawn) counts like that of `main`.
     ///
     /// Processes keep running after the test's body has returned, until the faults have ended. They
     /// must then stop returning errors, and each of their [claims](Client::claim) must get a holder
@@ -48,8 +50,17 @@ impl Sim {
         F: Fn(Client) -> Fut + 'static,
         Fut: Future<Output = Result> + 'static,
     {
+        self.start_process(name.into(), true, main)
+    }
+
+    /// Starts a process. Unless `opens_session` is set, its client serves only for claims and clocks.
+    #[track_caller]
+    pub(super) fn start_process<F, Fut>(&self, name: String, opens_session: bool, main: F) -> ProcessHandle
+    where
+        F: Fn(Client) -> Fut + 'static,
+        Fut: Future<Output = Result> + 'static,
+    {
         self.require_run_thread();
-        let name = name.into();
         if let Err(problem) = check_name(&name, &self.channel.names()) {
             panic!("cannot start the process {name:?}: {problem}");
         }
@@ -62,7 +73,9 @@ impl Sim {
                 end: ProcessEnd::Killed,
             };
             Box::pin(SendWrapper::new(async move {
-                client.open().await;
+                if opens_session {
+                    client.open().await;
+                }
                 guard.finish(main(client).await);
             }))
         });
@@ -118,10 +131,7 @@ impl ExitGuard {
     fn finish(mut self, result: Result) {
         self.end = match result {
             Ok(()) => ProcessEnd::Returned,
-            Err(error) => ProcessEnd::Failed {
-                message: error.to_string(),
-                is_transient: error.is_transient(),
-            },
+            Err(error) => ProcessEnd::failed(&error),
         };
     }
 }
@@ -131,7 +141,7 @@ impl Drop for ExitGuard {
         // A panic is reported by itself.
         if !std::thread::panicking() {
             self.channel.report_exit(ProcessExit {
-                client: self.client.clone(),
+                client: Some(self.client.clone()),
                 end: std::mem::replace(&mut self.end, ProcessEnd::Killed),
             });
         }

@@ -1,9 +1,8 @@
 //! Raw client connections, on which a test sends and receives individual frames.
 //!
 //! Raw connections let a test do what no client library does, such as resume a session with a wrong
-//! password, set arbitrary watches on reconnect, or stay silent. Their traffic is not in the
-//! history of client operations. A run that uses a raw connection therefore skips the history
-//! checks and checks only the server invariants.
+//! password, set arbitrary watches on reconnect, or stay silent. They also carry the traffic of
+//! other client libraries. Their sessions are in the history, and faults reach them.
 
 use crate::simulator::test_requests::{Caller, Mailbox, TestChannel, TestRequest, TestResponse};
 use std::task::Poll;
@@ -24,10 +23,12 @@ impl RawConnection {
         server: ServerId,
         caller: Caller,
     ) -> RawConnection {
-        match channel.request(TestRequest::Connect(server, caller)).await {
+        let request = TestRequest::Connect(server, channel.current_process(), caller);
+        match channel.request(request).await {
             TestResponse::Connected(mailbox) => {
-                mailbox.settled().await;
-                RawConnection { channel, mailbox }
+                let connection = RawConnection { channel, mailbox };
+                connection.mailbox.settled().await;
+                connection
             }
             other => unreachable!("expected a connection, got {other:?}"),
         }
@@ -36,7 +37,7 @@ impl RawConnection {
     /// Sends a frame when the test next awaits. The frame is discarded if the connection is closed.
     pub fn send(&self, frame: ClientFrame) {
         self.channel
-            .command(TestRequest::Send(self.mailbox.link, frame));
+            .command(TestRequest::Send(self.mailbox.id, frame));
     }
 
     /// Waits for the next frame. Returns `None` if the connection is closed or was refused.
@@ -60,6 +61,11 @@ impl RawConnection {
         self.mailbox.lock().frames.pop_front()
     }
 
+    /// Whether the connection has ended with a reset, and not in an orderly way.
+    pub fn was_reset(&self) -> bool {
+        self.mailbox.lock().was_reset
+    }
+
     /// Whether the connection is closed and all of its frames have been consumed.
     pub fn is_closed(&self) -> bool {
         let inbox = self.mailbox.lock();
@@ -69,6 +75,6 @@ impl RawConnection {
 
 impl Drop for RawConnection {
     fn drop(&mut self) {
-        self.channel.command(TestRequest::Close(self.mailbox.link));
+        self.channel.command(TestRequest::Close(self.mailbox.id));
     }
 }

@@ -86,6 +86,12 @@ impl Sim {
         self.channel.now()
     }
 
+    /// Marks a situation that some seed of the test must reach, so that the test cannot pass without
+    /// exercising it. The test fails if `is_reached` is false in every call with this `name`.
+    pub fn sometimes(&self, name: &str, is_reached: bool) {
+        self.channel.mark(name, is_reached);
+    }
+
     /// Waits until a leader is established and returns its ID.
     pub async fn leader(&self) -> ServerId {
         match self.request(TestRequest::Leader).await {
@@ -236,7 +242,7 @@ impl Sim {
         self.inject(Action::Heal, None, None).await;
     }
 
-    /// Opens a [`RawConnection`] to `server`.
+    /// Opens a [`RawConnection`] to `server`. It belongs to the process that opens it, if any.
     #[track_caller]
     pub fn raw_connection(&self, server: u8) -> impl Future<Output = RawConnection> {
         RawConnection::open(

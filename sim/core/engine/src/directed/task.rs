@@ -1,7 +1,8 @@
 //! Concurrent tasks and timeouts.
 
+use std::any::Any;
 use super::sim::Sim;
-use crate::simulator::test_requests::TestRequest;
+use crate::simulator::test_requests::{ProcessEnd, ProcessExit, TestRequest};
 use send_wrapper::SendWrapper;
 use std::future::{Future, poll_fn};
 use std::io;
@@ -10,17 +11,19 @@ use std::pin::{Pin, pin};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
-use zabsim_client::{Either, select};
+use zabsim_client::{ClientError, Either, Error, select};
 
 impl Sim {
     /// Spawns a concurrent task. It belongs to the process that spawns it, if any, and is paused
-    /// and dropped with that process. A panic in the task fails the test.
+    /// and dropped with that process. A panic in the task fails the test. If the task returns an error
+    /// and its handle is dropped, the error counts like one of its process or of the test's body.
+    /// That applies to `Result<(), E>` with zabsim's errors, I/O errors and boxed errors.
     #[track_caller]
     pub fn spawn<T: Send + 'static>(
         &self,
         future: impl Future<Output = T> + Send + 'static,
     ) -> Task<T> {
-        let (task, future) = Task::of(future);
+        let (task, future) = Task::of(self, future);
         self.spawn_detached(future);
         task
     }
@@ -29,7 +32,7 @@ impl Sim {
     #[track_caller]
     pub fn spawn_local<T: 'static>(&self, future: impl Future<Output = T> + 'static) -> Task<T> {
         self.require_run_thread();
-        let (task, future) = Task::of(future);
+        let (task, future) = Task::of(self, future);
         self.spawn_detached(SendWrapper::new(future));
         task
     }
@@ -71,12 +74,46 @@ struct Slot<T> {
     is_aborted: bool,
     /// The spawned task, once it has been polled.
     own_waker: Option<Waker>,
+    /// Receives a result that nobody has taken.
+    unclaimed: Option<Box<dyn FnOnce(T) + Send>>,
+}
+
+impl<T> Drop for Slot<T> {
+    fn drop(&mut self) {
+        if let (Some(value), Some(unclaimed)) = (self.value.take(), self.unclaimed.take()) {
+            unclaimed(value);
+        }
+    }
+}
+
+/// Returns the error in a task's result, if the result has one of the usual types.
+fn error_in(result: &mut dyn Any) -> Option<Error> {
+    fn take<E: Into<Error> + 'static>(result: &mut dyn Any) -> Option<Error> {
+        let result = result.downcast_mut::<Result<(), E>>()?;
+        std::mem::replace(result, Ok(())).err().map(Into::into)
+    }
+    (take::<Error>(result))
+        .or_else(|| take::<ClientError>(result))
+        .or_else(|| take::<io::Error>(result))
+        .or_else(|| take::<Box<dyn std::error::Error + Send + Sync>>(result))
 }
 
 impl<T> Task<T> {
     /// Returns a handle for `future`, and the future to spawn.
-    fn of(future: impl Future<Output = T>) -> (Task<T>, impl Future<Output = ()>) {
+    #[track_caller]
+    fn of<F: Future<Output = T>>(sim: &Sim, future: F) -> (Task<T>, impl Future<Output = ()> + use<T, F>)
+    where
+        T: 'static,
+    {
+        let (channel, client, place) = (sim.channel.clone(), sim.channel.current_client(), Location::caller());
+        let unclaimed = move |mut value: T| {
+            if let Some(error) = error_in(&mut value) {
+                let end = ProcessEnd::failed_in_task(&error, place);
+                channel.report_exit(ProcessExit { client, end });
+            }
+        };
         let slot = Arc::new(Mutex::new(Slot {
+            unclaimed: Some(Box::new(unclaimed)),
             value: None,
             waker: None,
             is_aborted: false,

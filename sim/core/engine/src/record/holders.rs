@@ -119,18 +119,22 @@ impl Holders {
             .any(|resource| !self.is_wanted(resource))
     }
 
-    /// Counts the resources that have been held again, and whose names differ from `what` only in
-    /// their numbers. Faults can change which slots or terms are in use.
-    fn count_held_like(&self, what: &str) -> usize {
-        let stem = |name: &str| name.replace(|c: char| c.is_ascii_digit(), "");
-        let wanted = stem(what);
-        let alike = self
-            .resources
-            .iter()
-            .filter(|(name, _)| stem(name) == wanted);
-        alike
-            .filter(|(_, resource)| self.is_held_again(resource))
-            .count()
+    /// Whether the programs that have held `resource` hold or have held another one again.
+    pub(crate) fn has_other_claims(&self, resource: &Resource) -> bool {
+        let mut others = self.resources.values();
+        others.any(|other| self.is_held_again(other) && !other.programs.is_disjoint(&resource.programs))
+    }
+
+    /// Whether one claim on `resource` has lasted through the whole period in which it must be held.
+    fn is_held_throughout(&self, resource: &Resource) -> bool {
+        resource.vacant_since() == NEVER && resource.claimed_at <= self.since
+    }
+
+    /// Counts the resources that the programs of `resource` hold at the end. Faults can change which
+    /// slots or terms those are.
+    fn count_lasting(&self, resource: &Resource) -> usize {
+        let own = self.resources.values().filter(|other| !other.programs.is_disjoint(&resource.programs));
+        own.filter(|other| other.vacant_since() == NEVER).count()
     }
 
     /// Whether a vacant `resource`, which has waited `waited_us` for a holder, differs from its
@@ -148,14 +152,12 @@ impl Holders {
             return false;
         }
         if control.is_wanted(expected) {
-            return control.is_held_again(expected)
-                && self.count_held_like(what) < control.count_held_like(what);
+            let is_replaced = control.is_held_throughout(expected)
+                && self.count_lasting(expected) >= control.count_lasting(expected);
+            return control.is_held_again(expected) && !is_replaced;
         }
         // The work is finite. A process that restarted may repeat it, so any claim is progress.
-        self.is_wanted(resource)
-            && !self.resources.values().any(|other| {
-                self.is_held_again(other) && !other.programs.is_disjoint(&resource.programs)
-            })
+        self.is_wanted(resource) && !self.has_other_claims(resource)
     }
 }
 
@@ -180,7 +182,8 @@ mod tests {
             }),
         };
         let events = (claims.iter())
-            .flat_map(|(what, from, until)| [event(what, *from, true), event(what, *until, false)]);
+            .flat_map(|(what, from, until)| [event(what, *from, true), event(what, *until, false)])
+            .filter(|event| event.time < Time::from_ms(999_000));
         let name = if is_running { "worker-2" } else { "monitor" };
         Holders::of(
             &Vec::from_iter(events),
@@ -208,16 +211,13 @@ mod tests {
     }
 
     #[test]
-    fn another_slot_can_replace_a_vacant_one() {
-        let control = run(&[("slot 0", 1, 101), ("slot 1", 1, 101)], true);
-        let faulty = |other| {
-            run(
-                &[("slot 0", 1, 5), ("slot 1", 1, 101), (other, 6, 101)],
-                true,
-            )
-        };
-        assert!(!is_lost(&faulty("slot 2"), &control));
-        assert!(is_lost(&faulty("job 2"), &control));
+    fn another_slot_can_replace_a_vacant_one_whatever_its_name() {
+        let control = run(&[("slot 0", 1, 999), ("slot 1", 1, 999)], true);
+        let faulty = |other, until| run(&[("slot 0", 1, 5), ("slot 1", 1, 999), (other, 6, until)], true);
+        for name in ["slot 2", "spare"] {
+            assert!(!is_lost(&faulty(name, 999), &control));
+            assert!(is_lost(&faulty(name, 101), &control));
+        }
     }
 
     #[test]

@@ -6,7 +6,7 @@ pub mod committed_log;
 pub(crate) mod coverage;
 pub mod downtime;
 pub(crate) mod holders;
-pub(crate) mod operation_text;
+pub mod operation_text;
 pub mod recording;
 pub mod redaction;
 pub mod test_record;

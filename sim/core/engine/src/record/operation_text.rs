@@ -2,7 +2,8 @@
 
 use zabsim_types::{Op, Reply};
 
-pub(crate) fn describe_op(op: &Op) -> String {
+/// Describes a request in a few words.
+pub fn describe_op(op: &Op) -> String {
     match op {
         Op::Create { path, .. } => format!("create {path}"),
         Op::Delete { path, .. } => format!("delete {path}"),

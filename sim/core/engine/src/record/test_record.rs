@@ -1,5 +1,8 @@
 //! The facts about a test's run that are not part of its report.
 
+use zabsim_client::{Place, Sharing};
+use std::sync::Arc;
+use std::collections::BTreeMap;
 use crate::spec::Aim;
 use zabsim_types::Time;
 use zabsim_types::run::{CheckReport, Finding};
@@ -14,9 +17,29 @@ pub struct TestRecord {
     /// The time, the resource and the line of code of each claim.
     pub claim_places: Vec<(
         Time,
-        std::sync::Arc<str>,
+        Arc<str>,
         &'static std::panic::Location<'static>,
     )>,
+    /// The claims that are not exclusive, by their time, their resource and their holder.
+    pub sharings: BTreeMap<(Time, Arc<str>, Arc<str>), Sharing>,
+    /// The name of each client or of its process, in the order of their IDs.
+    pub client_names: Vec<String>,
+    /// Where the named processes and clients still wait, and where they have lost requests. Only a
+    /// recorded run has them.
+    pub places: Vec<(String, Place)>,
+    /// The `tracing` events of the test's code, each with its time and its process. Only a recorded
+    /// run has them.
+    pub events: Vec<(Time, String, String)>,
+    /// Whether the run has reached each situation that `Sim::sometimes` has named.
+    pub marks: BTreeMap<String, bool>,
+    /// Whether a process has returned `Ok`.
+    pub has_finished_process: bool,
+    /// Whether processes have sent messages over madsim's network.
+    pub has_peer_traffic: bool,
+    /// Whether a process has failed the test after a fault, with an error that no fault can cause.
+    pub has_unexplained_error: bool,
+    /// The time at which the test's body returned.
+    pub body_end: Time,
     /// Whether aimed faults replaced the generated faults of the plan.
     pub has_replaced_faults: bool,
     /// Whether a random or scripted fault has fired, as opposed to one that the test's code

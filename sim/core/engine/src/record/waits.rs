@@ -26,6 +26,8 @@ pub(crate) struct Wait {
     blocker: Option<String>,
     /// Whether the client waits for a watch event, and so may simply be idle.
     pub(crate) is_watch: bool,
+    /// Whether the client keeps trying to create a node that exists.
+    pub(crate) is_polling: bool,
     /// The znodes that the description names.
     pub(crate) facts: Facts,
 }
@@ -215,7 +217,7 @@ impl<'a> WaitTracker<'a> {
                 what: format!("has waited {what} {object} since {since}"),
                 blocker: Some(holder),
                 facts: Facts::of(object),
-                is_watch: false,
+                is_watch: false, is_polling: false,
             });
         }
         if let Some(streak) = self.failures
@@ -235,7 +237,7 @@ impl<'a> WaitTracker<'a> {
                 ),
                 blocker: self.describe_creator(op.path(), crashed, name),
                 facts: Facts::of(op),
-                is_watch: false,
+                is_watch: false, is_polling: error == ErrorCode::NodeExists && matches!(op, Op::Create { mode, .. } if mode.is_ephemeral()),
             });
         }
         if let Some((since, pending)) = self
@@ -252,7 +254,7 @@ impl<'a> WaitTracker<'a> {
                 ),
                 blocker: None,
                 facts: Facts::of(pending),
-                is_watch: false,
+                is_watch: false, is_polling: false,
             });
         }
         let (path, since) = self.watched.in_order().max_by_key(|(_, since)| **since)?;
@@ -261,7 +263,7 @@ impl<'a> WaitTracker<'a> {
             what: format!("has waited for a watch event on {path} since {since}"),
             blocker: self.describe_creator(Some(path), crashed, name),
             facts: Facts::of(path),
-            is_watch: true,
+            is_watch: true, is_polling: false,
         })
     }
 

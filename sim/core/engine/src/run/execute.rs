@@ -1,5 +1,6 @@
 //! Creates a simulation on its own thread, drives it, and concludes it.
 
+use super::watchdog::Watchdog;
 use super::options::{RunOptions, executor};
 use super::outcome::RunOutcome;
 use super::phases::run_phases;
@@ -65,7 +66,7 @@ pub fn simulate(plan: &Plan, seed: u64, mut options: RunOptions, driver: Driver<
         assert!(ensemble.real_servers.is_none(), "real servers start empty");
         ensemble.first_epoch = ensemble.first_epoch.max(start.tree().zxid().epoch() + 1);
     }
-    on_new_thread(move || {
+    on_new_thread(options.watchdog.take(), move || {
         let started = real_time::now();
         let software = software(&plan.ensemble);
         let branches = Branches::new(&branching, seed, has_programs);
@@ -106,11 +107,17 @@ fn software(ensemble: &Ensemble) -> Box<dyn Software> {
 }
 
 /// Calls `f` on a fresh thread.
-fn on_new_thread<T: Send>(f: impl FnOnce() -> T + Send) -> T {
+fn on_new_thread<T: Send>(watchdog: Option<Watchdog>, f: impl FnOnce() -> T + Send) -> T {
     let result = std::thread::scope(|scope| {
+        let (is_running, end) = std::sync::mpsc::channel();
         let thread = std::thread::Builder::new().name("zabsim run".to_string());
-        let thread = thread.spawn_scoped(scope, f);
-        thread.expect("the run's thread can be spawned").join()
+        let thread = thread.spawn_scoped(scope, || {
+            let _is_running = is_running;
+            f()
+        });
+        let thread = thread.expect("the run's thread can be spawned");
+        watchdog.inspect(|watchdog| watchdog.watch(&end));
+        thread.join()
     });
     result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }

@@ -102,11 +102,6 @@ impl FinalChecks {
         options: &Options,
         extension: Option<&dyn Extension>,
     ) -> Vec<Finding> {
-        // The requests on a test's raw connections are not in the history, so the committed log
-        // would contain unexplained transactions.
-        if run.clients.have_raw_connections() {
-            return Vec::new();
-        }
         if !run.plan.ensemble.is_opaque() {
             let (log, cited) = (&mut self.log, &mut self.cited_events);
             return check_history(run, committed, options, &mut self.reports, log, cited);

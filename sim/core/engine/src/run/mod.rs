@@ -25,11 +25,13 @@ pub mod overlaps;
 mod phases;
 mod redaction;
 mod report;
+mod watchdog;
 
 pub use execute::assert_clients_for;
 pub use execute::{run, simulate};
 #[cfg(test)]
 pub(crate) use options::executor;
 pub use options::{RunOptions, Runtime};
+pub use watchdog::Watchdog;
 pub use outcome::{NOT_EXERCISED, RunOutcome, Trace};
 pub use phases::finish;

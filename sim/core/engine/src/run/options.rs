@@ -1,5 +1,6 @@
 //! The options of one execution of a run, which are not part of its plan.
 
+use super::watchdog::Watchdog;
 use super::extension::Extension;
 #[cfg(feature = "madsim")]
 use crate::environment::executor::Madsim;
@@ -36,6 +37,8 @@ pub struct RunOptions {
     pub starting_tree: Option<StartingTree>,
     /// The times at which a debugger stops the run, or `None` without a debugger.
     pub stops: Option<Stops>,
+    /// Ends a test in which a poll never returns, or `None` to wait forever.
+    pub watchdog: Option<Watchdog>,
     /// The support for programs, real servers and the wire codec. A plan with any of them needs it.
     pub extension: Option<Box<dyn Extension>>,
 }

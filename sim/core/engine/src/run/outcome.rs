@@ -29,7 +29,7 @@ pub struct RunOutcome {
     /// The options of the history checks, which describe the servers and the end of the run.
     pub options: Options,
     /// The committed log against which the history was checked. `None` if there was no such check,
-    /// as after a panic or the use of a raw connection.
+    /// as after a panic.
     pub log: Option<CommittedLog>,
     /// The trace, or `None` unless `keep_trace` was set.
     pub trace: Option<Trace>,

@@ -187,7 +187,7 @@ impl Clients {
     }
 
     /// Returns the name of a client's process if a test has named it, and otherwise one like `c1`.
-    fn client_name(&self, id: ProcessId) -> String {
+    pub(super) fn client_name(&self, id: ProcessId) -> String {
         let client = &self[id.0 as usize - 1];
         (client.test_process).map_or(client.name(), |index| {
             self.programs()[index].name().to_string()

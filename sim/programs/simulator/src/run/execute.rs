@@ -122,6 +122,7 @@ fn with_extension(
         capture: context.capture,
         starting_tree: context.starting_tree,
         stops,
+        watchdog: None,
         extension: Some(Box::new(extension)),
     };
     let outcome = execute(options, resources);

@@ -3,6 +3,7 @@
 mod deliberate_exit;
 mod host_names;
 mod host_options;
+pub(crate) mod levels;
 mod patterns;
 pub(crate) mod programs;
 mod properties;

@@ -1,4 +1,4 @@
-//! The server's side of SASL DIGEST-MD5 (RFC 2831), with the parameters that ZooKeeper uses.
+//! SASL DIGEST-MD5 (RFC 2831), with the parameters that ZooKeeper uses.
 //!
 //! The client sends an empty token, the server a challenge, the client its response, and the server
 //! a confirmation. Only authentication is supported, because ZooKeeper uses no security layer.
@@ -89,21 +89,44 @@ impl Response {
         let Some(password) = accounts.get(&user) else {
             return Err(SaslProblem::UnknownUser(user));
         };
-        // `a1` and `a2` are the hashes of A1 and A2 in RFC 2831, section 2.1.2.1.
-        let secret = md5(&[&to_bytes(&user), REALM.as_bytes(), &to_bytes(password)]);
-        let mut a1: Vec<&[u8]> = vec![&secret, nonce.as_bytes(), client_nonce];
-        a1.extend(self.get("authzid"));
-        let a1 = hex(md5(&a1));
-        let proof = |method: &[u8]| {
-            let a2 = hex(md5(&[method, uri]));
-            let (a1, a2, nonce) = (a1.as_bytes(), a2.as_bytes(), nonce.as_bytes());
-            hex(md5(&[a1, nonce, b"00000001", client_nonce, qop, a2]))
-        };
+        let nonces = (nonce.as_bytes(), client_nonce);
+        let proof = |method: &[u8]| proof((&user, password), nonces, self.get("authzid"), (method, uri));
         match require("response")? == proof(b"AUTHENTICATE").as_bytes() {
-            true => Ok((user, format!("rspauth={}", proof(b"")).into_bytes())),
+            true => Ok((user.clone(), format!("rspauth={}", proof(b"")).into_bytes())),
             false => Err(SaslProblem::WrongPassword(user)),
         }
     }
+}
+
+/// Returns a client's response to `challenge`, and the confirmation that proves that the server
+/// knows the password. `None` if the challenge is malformed. `nonce` must be random.
+pub fn respond(challenge: &[u8], user: &str, password: &str, nonce: u128) -> Option<(Vec<u8>, Vec<u8>)> {
+    let (challenge, own_nonce) = (Response::parse(challenge)?, format!("{nonce:032x}"));
+    let server_nonce = challenge.get("nonce")?;
+    let nonces = (server_nonce, own_nonce.as_bytes());
+    let proof = |method: &[u8]| proof((user, password), nonces, None, (method, DIGEST_URI.as_bytes()));
+    let escape = |text: &str| text.replace('\\', r"\\").replace('"', r#"\""#);
+    let response = format!(
+        r#"charset=utf-8,username="{}",realm="{REALM}",nonce="{}",nc=00000001,cnonce="{own_nonce}",digest-uri="{DIGEST_URI}",response={},qop=auth"#,
+        escape(user),
+        escape(str::from_utf8(server_nonce).ok()?),
+        proof(b"AUTHENTICATE")
+    );
+    Some((response.into_bytes(), format!("rspauth={}", proof(b"")).into_bytes()))
+}
+
+/// Computes the `response-value` of RFC 2831, section 2.1.2.1.
+fn proof(
+    (user, password): (&str, &str),
+    (nonce, client_nonce): (&[u8], &[u8]),
+    authzid: Option<&[u8]>,
+    (method, uri): (&[u8], &[u8]),
+) -> String {
+    let secret = md5(&[&to_bytes(user), REALM.as_bytes(), &to_bytes(password)]);
+    let mut a1: Vec<&[u8]> = vec![&secret, nonce, client_nonce];
+    a1.extend(authzid);
+    let (a1, a2) = (hex(md5(&a1)), hex(md5(&[method, uri])));
+    hex(md5(&[a1.as_bytes(), nonce, b"00000001", client_nonce, b"auth", a2.as_bytes()]))
 }
 
 /// Splits a quoted or plain value from the start of `text`. Returns the value and the remaining

@@ -10,6 +10,8 @@ use std::task::{Context, Waker};
 #[derive(Default)]
 pub(crate) struct Bare {
     tasks: Vec<Task>,
+    /// The futures of crashed processes.
+    frozen: Vec<BoxFuture>,
     run_queue: RunQueue,
     pauses: Pauses,
     /// The process of the task that was polled last.
@@ -62,6 +64,16 @@ impl Executor for Bare {
     fn current_process(&self) -> CurrentProcess {
         let current = self.current.clone();
         Arc::new(move || current.load(Ordering::Relaxed))
+    }
+
+    fn freeze(&mut self, process: u32, _closes_connections: bool) {
+        self.set_paused(process, false);
+        let own = self.tasks.iter_mut().filter(|task| task.process == process);
+        self.frozen.extend(own.filter_map(|task| task.future.take()));
+    }
+
+    fn was_woken_from_outside(&self) -> bool {
+        self.run_queue.was_woken_from_outside()
     }
 
     fn kill(&mut self, process: u32) {

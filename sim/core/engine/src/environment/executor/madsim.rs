@@ -14,6 +14,7 @@
 //! madsim does not reveal its next timer deadline. The clock therefore advances in steps of one
 //! millisecond, which is also madsim's shortest sleep, until a timer has woken a task.
 
+mod crashes;
 mod network;
 
 use super::run_queue::{Pauses, RunQueue, TaskWaker};
@@ -21,7 +22,7 @@ use super::{BoxFuture, CurrentProcess, Executor, NodeStatus, Nodes, SimulatorVie
 use crate::environment::panics;
 use madsim::net::NetSim;
 use madsim::runtime::{Handle, NodeHandle, Runtime};
-use madsim::task::NodeId;
+use madsim::task::{JoinHandle, NodeId};
 use madsim::time::TimeHandle;
 use network::Network;
 use std::future::Future;
@@ -29,7 +30,7 @@ use std::net::Ipv4Addr;
 use std::panic::AssertUnwindSafe;
 use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 use zabsim_collections::SortedMap;
@@ -60,6 +61,11 @@ pub(crate) struct Madsim {
     /// clone.
     managed: Arc<()>,
     has_unmanaged_tasks: bool,
+    /// The number of nodes that this executor has created. The test has created any others.
+    own_node_count: usize,
+    remains: crashes::Remains,
+    /// For each process whose node the test has paused, a task that finishes when it resumes.
+    canaries: SortedMap<u32, JoinHandle<()>>,
     watchdog: Watchdog,
     /// The first panic of an unmanaged task. No task runs after it.
     panic: Option<String>,
@@ -72,9 +78,10 @@ struct Task {
     permit: Arc<Mutex<Permit>>,
 }
 
-/// Whether a managed task may run, and the waker that makes madsim poll it.
-#[derive(Default)]
+/// A managed task's program, whether it may run, and the waker that makes madsim poll it.
 struct Permit {
+    /// `None` once the task has ended or its process has crashed.
+    program: Option<BoxFuture>,
     granted: bool,
     waker: Option<Waker>,
 }
@@ -82,7 +89,6 @@ struct Permit {
 /// The future of a managed task. It polls its program only when it has a permit, regardless of
 /// madsim's scheduling.
 struct Managed {
-    program: BoxFuture,
     /// Puts the task into [`Madsim::run_queue`].
     waker: Waker,
     permit: Arc<Mutex<Permit>>,
@@ -93,21 +99,27 @@ struct Managed {
 impl Future for Managed {
     type Output = ();
 
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        let this = &mut *self;
-        {
-            let mut permit = this.permit.lock().expect("the mutex is not poisoned");
-            match &mut permit.waker {
-                Some(waker) => waker.clone_from(context.waker()),
-                none => *none = Some(context.waker().clone()),
-            }
-            if !std::mem::take(&mut permit.granted) {
-                return Poll::Pending;
-            }
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
+        let mut permit = lock(&self.permit);
+        match &mut permit.waker {
+            Some(waker) => waker.clone_from(context.waker()),
+            none => *none = Some(context.waker().clone()),
         }
-        let mut context = Context::from_waker(&this.waker);
-        this.program.as_mut().poll(&mut context)
+        match (std::mem::take(&mut permit.granted), &mut permit.program) {
+            (true, Some(program)) => program.as_mut().poll(&mut Context::from_waker(&self.waker)),
+            _ => Poll::Pending,
+        }
     }
+}
+
+impl Drop for Managed {
+    fn drop(&mut self) {
+        lock(&self.permit).program = None;
+    }
+}
+
+fn lock(permit: &Mutex<Permit>) -> MutexGuard<'_, Permit> {
+    permit.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Madsim {
@@ -129,6 +141,9 @@ impl Madsim {
             run_queue: RunQueue::default(),
             managed: Arc::default(),
             has_unmanaged_tasks: false,
+            own_node_count: 0,
+            remains: Default::default(),
+            canaries: SortedMap::new(),
             watchdog: Watchdog::default(),
             panic: None,
         }
@@ -144,7 +159,9 @@ impl Madsim {
         let result = panics::caught(AssertUnwindSafe(|| self.runtime.block_on(main)));
         self.watchdog.disarm();
         let managed = Arc::strong_count(&self.managed) - 1;
-        self.has_unmanaged_tasks = self.runtime.handle().metrics().num_tasks() > managed;
+        // A timer can restart a node of the test's own, and so spawn a task at any time.
+        let metrics = self.runtime.handle().metrics();
+        self.has_unmanaged_tasks = metrics.num_nodes() > self.own_node_count || metrics.num_tasks() > managed;
         result.map_err(|message| self.panic = Some(message)).ok()
     }
 
@@ -157,16 +174,21 @@ impl Madsim {
         if let Some(node) = self.nodes.get(&process) {
             return node.clone();
         }
-        let (handle, named) = (self.runtime.handle(), self.named_node(process));
+        let (handle, named) = (self.runtime.handle().clone(), self.named_node(process));
         if let Some(id) = named.filter(|id| handle.is_exit(id)) {
             handle.restart(id);
         }
         let node = (named.and_then(|id| handle.get_node(id)))
-            .unwrap_or_else(|| handle.create_node().name(format!("c{process}")).build());
+            .unwrap_or_else(|| self.create_node(&format!("c{process}")));
         self.nodes.insert(process, node.clone());
         let probe = named.and_then(|_| self.network.as_ref()?.connect_probe(process));
         probe.into_iter().for_each(|task| self.spawn(process, task));
         node
+    }
+
+    fn create_node(&mut self, name: &str) -> NodeHandle {
+        self.own_node_count += 1;
+        self.runtime.create_node().name(name).build()
     }
 
     fn run_all_ready(&mut self) {
@@ -228,9 +250,8 @@ impl Executor for Madsim {
     fn spawn(&mut self, process: u32, future: BoxFuture) {
         let node = self.node(process);
         let task_waker = self.run_queue.add_task(self.tasks.len());
-        let permit = Arc::<Mutex<Permit>>::default();
+        let permit = Arc::new(Mutex::new(Permit { program: Some(future), granted: false, waker: None }));
         node.spawn(Managed {
-            program: future,
             waker: task_waker.waker(),
             permit: permit.clone(),
             _alive: self.managed.clone(),
@@ -253,7 +274,7 @@ impl Executor for Madsim {
             }
             task.task_waker.mark_dequeued();
             let waker = {
-                let mut permit = task.permit.lock().expect("the mutex is not poisoned");
+                let mut permit = lock(&task.permit);
                 permit.granted = true;
                 permit.waker.clone()
             };
@@ -300,6 +321,14 @@ impl Executor for Madsim {
         }
     }
 
+    fn freeze(&mut self, process: u32, closes_connections: bool) {
+        self.crash(process, closes_connections);
+    }
+
+    fn was_woken_from_outside(&self) -> bool {
+        self.run_queue.was_woken_from_outside()
+    }
+
     fn advance(&mut self, limit: Time, simulator: &dyn SimulatorView) -> Option<Time> {
         if limit <= self.now || self.panic.is_some() {
             None
@@ -330,13 +359,13 @@ impl Nodes for Madsim {
     fn add(&mut self, process: u32, name: &str, address: Ipv4Addr) {
         if self.network.is_none() {
             let net = self.runtime.block_on(async { NetSim::current() });
-            let ensemble = self.runtime.create_node().name(network::ENSEMBLE).build();
+            let ensemble = self.create_node(network::ENSEMBLE);
             let network = Network::new(net, self.node(TEST_PROCESS).id(), ensemble.id());
             self.nodes.insert(ENSEMBLE_PROCESS, ensemble);
             self.spawn(ENSEMBLE_PROCESS, network.accept_probes());
             self.network = Some(network);
         }
-        let id = self.runtime.create_node().name(name).build().id();
+        let id = self.create_node(name).id();
         if let Ok(mut named) = self.named.lock() {
             named.insert(process, id);
         }
@@ -351,6 +380,23 @@ impl Nodes for Madsim {
             is_killed: handle.is_exit(id),
             ..network.probe(process)
         })
+    }
+
+    /// madsim does not reveal whether a node is paused, so each node gets a task to run.
+    fn paused(&mut self) -> Vec<u32> {
+        let handle = self.runtime.handle().clone();
+        for process in Vec::from_iter(self.nodes.keys().copied()) {
+            let id = self.named_node(process).filter(|id| !handle.is_exit(id));
+            if let Some(node) = id.and_then(|id| handle.get_node(id))
+                && !self.pauses.contains(process)
+                && !self.canaries.contains_key(&process)
+            {
+                self.canaries.insert(process, node.spawn(async {}));
+            }
+        }
+        self.run_all_ready();
+        self.canaries.retain(|_, canary| !canary.is_finished());
+        Vec::from_iter(self.canaries.keys().copied())
     }
 
     fn unclog(&mut self, process: u32) {
@@ -376,12 +422,13 @@ impl Drop for Madsim {
         if std::thread::panicking() {
             return;
         }
-        for node in std::mem::take(&mut self.nodes).into_values() {
+        let crashes::Remains { futures, nodes } = std::mem::take(&mut self.remains);
+        for node in std::mem::take(&mut self.nodes).into_values().chain(nodes) {
             self.runtime.handle().resume(node.id());
             self.runtime.handle().kill(node.id());
         }
         self.panic = None;
-        self.run_all_ready();
+        self.block_on(self.now, async { drop(futures) });
     }
 }
 

@@ -24,7 +24,7 @@ use std::future::Future;
 use std::net::Ipv4Addr;
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 use zabsim_types::Time;
@@ -43,6 +43,13 @@ pub(crate) trait Executor {
     /// Drops all tasks of a process. If dropping them wakes other tasks, those run at the next
     /// `run_until_idle`.
     fn kill(&mut self, process: u32);
+
+    /// Stops all tasks of a process for good, without running their destructors before the executor
+    /// is dropped. A runtime may have to drop them anyway, if `closes_connections` is set.
+    fn freeze(&mut self, process: u32, closes_connections: bool);
+
+    /// Whether a thread outside the simulation has woken a task.
+    fn was_woken_from_outside(&self) -> bool;
 
     /// Pauses or resumes all tasks of a process, whatever they wait for. A kill ends the pause.
     fn set_paused(&mut self, process: u32, is_paused: bool);
@@ -84,6 +91,9 @@ pub(crate) trait Nodes {
 
     /// Returns the faults that the test has injected into a node through the runtime.
     fn status(&mut self, process: u32) -> NodeStatus;
+
+    /// Returns the processes whose nodes the test has paused through the runtime.
+    fn paused(&mut self) -> Vec<u32>;
 
     /// Reconnects a node that the test has cut off through the runtime.
     fn unclog(&mut self, process: u32);
@@ -136,6 +146,25 @@ pub(crate) fn for_test(seed: u64) -> Box<dyn Executor> {
     }
 }
 
+/// Calls `run` with the choices of `tokio::select!` derived from `seed`, which tokio allows only
+/// under `--cfg tokio_unstable`. Also returns whether `run` has spawned a task on the real tokio,
+/// which never runs.
+#[cfg(all(feature = "madsim", tokio_unstable))]
+pub(crate) fn with_seeded_select<T>(seed: u64, run: impl FnOnce() -> T) -> (T, bool) {
+    use tokio::runtime::{Builder, RngSeed};
+    let seed = RngSeed::from_bytes(&seed.to_le_bytes());
+    let runtime = Builder::new_current_thread().rng_seed(seed).build();
+    let runtime = runtime.expect("a runtime without I/O needs no resources");
+    // The handle, unlike the runtime, does not defer the wake-up of a task that yields.
+    let result = runtime.handle().block_on(tokio::task::unconstrained(async { run() }));
+    (result, runtime.metrics().num_alive_tasks() > 0)
+}
+
+#[cfg(not(all(feature = "madsim", tokio_unstable)))]
+pub(crate) fn with_seeded_select<T>(_seed: u64, run: impl FnOnce() -> T) -> (T, bool) {
+    (run(), false)
+}
+
 /// The simulator as an executor sees it during [`Executor::advance`].
 #[cfg_attr(
     not(feature = "madsim"),
@@ -171,6 +200,10 @@ struct Shared {
     steps: AtomicU64,
     /// Whether a task has ended since the last call of `take_ended`.
     has_ended: AtomicBool,
+    /// Whether the executor has control, and not the simulator.
+    is_in_executor: AtomicBool,
+    /// The process whose guarded task is being polled, or [`TEST_PROCESS`] if none is.
+    polled: AtomicU32,
 }
 
 impl StepCounter {
@@ -186,6 +219,22 @@ impl StepCounter {
 
     fn current_step(&self) -> u64 {
         self.0.steps.load(Ordering::Relaxed)
+    }
+
+    /// Calls `act`, in which the executor may run the code of programs.
+    #[inline]
+    pub(crate) fn in_executor<T>(&self, act: impl FnOnce() -> T) -> T {
+        self.0.is_in_executor.store(true, Ordering::Relaxed);
+        let result = act();
+        self.0.is_in_executor.store(false, Ordering::Relaxed);
+        result
+    }
+
+    /// If the executor has control, returns the current step and the process that is being polled.
+    /// Another thread can call this.
+    pub(crate) fn running(&self) -> Option<(u64, u32)> {
+        let polled = self.0.polled.load(Ordering::Relaxed);
+        (self.0.is_in_executor.load(Ordering::Relaxed)).then(|| (self.current_step(), polled))
     }
 
     /// Returns whether any task has ended since the last call.
@@ -233,10 +282,11 @@ impl Outcome {
 
 /// Wraps a program so that a panic or a busy loop ends only that program and is recorded in its
 /// [`Outcome`]. Otherwise a panic would unwind the simulator, and a busy loop would hang it.
-pub(crate) fn guarded(program: BoxFuture, step_counter: &StepCounter) -> (BoxFuture, Outcome) {
+pub(crate) fn guarded(program: BoxFuture, process: u32, step_counter: &StepCounter) -> (BoxFuture, Outcome) {
     let outcome = Outcome::default();
     let guarded = Guarded {
         program: Some(program),
+        process,
         outcome: outcome.clone(),
         step_counter: step_counter.clone(),
         polled_in: 0,
@@ -249,6 +299,7 @@ pub(crate) fn guarded(program: BoxFuture, step_counter: &StepCounter) -> (BoxFut
 struct Guarded {
     /// `None` once the program has ended.
     program: Option<BoxFuture>,
+    process: u32,
     outcome: Outcome,
     step_counter: StepCounter,
     /// The simulator step of the last poll.
@@ -280,15 +331,18 @@ impl Future for Guarded {
         };
         self.polled_in = step;
         let livelock = self.polls > POLLS_MAX;
-        let Some(program) = self.program.as_mut() else {
+        let this = &mut *self;
+        let Some(program) = this.program.as_mut() else {
             return Poll::Ready(());
         };
+        this.step_counter.0.polled.store(this.process, Ordering::Relaxed);
         let polled = match livelock {
             true => Ok(Poll::Ready(TaskEnd::Livelocked)),
             false => panics::caught(AssertUnwindSafe(|| {
                 program.as_mut().poll(context).map(|()| TaskEnd::Returned)
             })),
         };
+        self.step_counter.0.polled.store(TEST_PROCESS, Ordering::Relaxed);
         let end = match polled {
             Ok(Poll::Pending) => return Poll::Pending,
             Ok(Poll::Ready(end)) => end,
@@ -402,9 +456,26 @@ mod tests {
     }
 
     #[test]
+    fn every_executor_keeps_frozen_tasks_until_it_is_dropped() {
+        for runtime in [Runtime::Bare, Runtime::default()] {
+            let (mut executor, log) = (executor(runtime), Arc::new(Mutex::new(Vec::new())));
+            let gate = Arc::new(Mutex::new((false, None)));
+            executor.spawn(1, gated_program(gate.clone(), log.clone(), 1));
+            executor.run_until_idle();
+            executor.freeze(1, false);
+            open_gate(&gate);
+            executor.run_until_idle();
+            assert_eq!((log.lock().unwrap().len(), Arc::strong_count(&gate)), (0, 2));
+            drop(executor);
+            assert_eq!(Arc::strong_count(&gate), 1);
+        }
+    }
+
+    #[test]
     fn a_panic_ends_only_its_program() {
         let (program, outcome) = guarded(
             Box::pin(async { panic!("no lock after {}", 3) }),
+            1,
             &StepCounter::default(),
         );
         let mut executor = executor(Runtime::default());

@@ -38,9 +38,7 @@ pub enum LinkKind {
     /// A second connection that the `client-duplicate` fault opens for a session. No session state
     /// machine reads its client end.
     Duplicate,
-    /// A test's raw connection to a server.
-    Raw,
-    /// From an external client to a server.
+    /// From an external client, or from a test's raw connection, to a server.
     External,
 }
 

@@ -53,9 +53,10 @@ pub(super) const THEMES: [Theme; SEEDS_PER_FAULT_CYCLE as usize] = [
 pub enum Trait {
     /// The host is not `protected`.
     Machine,
-    /// The host has an operating system, with signals, a wall clock and sockets. A test's process
-    /// has none.
+    /// The host has an operating system whose sockets zabsim controls. A test's process has none.
     Kernel,
+    /// The host may have read its wall clock.
+    WallClock,
     /// The host, or a built-in client, has connected to a server.
     Ensemble,
     /// The host has exchanged data with another program.
@@ -228,8 +229,8 @@ pub const AIMED_KINDS: &[AimedKind] = kinds! {
     "kill"              [8, 8, 4, 4, 6, 6]   Process    Host     Downtime   Machine;
     "kill-before"       [0, 8, 0, 0, 0, 4]   Process    Host     Downtime   Machine;
     "power-loss"        [8, 6, 0, 2, 12, 6]  Process    Host     Downtime   Machine;
-    "restart"           [6, 3, 0, 3, 0, 2]   Process    Host     Shutdown   Machine Kernel;
-    "rolling-restart"   [2, 0, 0, 0, 0, 0]   Process    Copies   Shutdown   Machine Kernel;
+    "restart"           [6, 3, 0, 3, 0, 2]   Process    Host     Shutdown   Machine;
+    "rolling-restart"   [2, 0, 0, 0, 0, 0]   Process    Copies   Shutdown   Machine;
     "outage"            [4, 0, 0, 0, 2, 3]   Process    Programs Downtime   Machine;
     "split"             [10, 0, 0, 0, 0, 4]  Connection Replicas Timeout    Peers;
     "isolate"           [5, 0, 0, 0, 0, 3]   Connection Host     Timeout    Peers;
@@ -241,8 +242,8 @@ pub const AIMED_KINDS: &[AimedKind] = kinds! {
     "slow-disk"         [2, 0, 0, 0, 0, 0]   Connection Host     Background Machine Syncs;
     "fsync-error"       [2, 0, 0, 0, 2, 0]   Process    Host     Instant    Machine Syncs Restarts;
     "disk-full"         [2, 0, 0, 0, 1, 0]   Process    Host     Downtime   Machine Writes Restarts;
-    "clock-jump"        [3, 0, 0, 0, 0, 0]   Connection Host     Background Machine Kernel;
-    "clock-drift"       [1, 0, 0, 0, 0, 0]   Connection Host     Background Machine Kernel;
+    "clock-jump"        [3, 0, 0, 0, 0, 0]   Connection Host     Background Machine WallClock;
+    "clock-drift"       [1, 0, 0, 0, 0, 0]   Connection Host     Background Machine WallClock;
     "server-crash"      [3, 1, 1, 0, 0, 0]   Connection Server   Downtime   Ensemble;
     "server-pause"      [1, 0, 0, 0, 0, 0]   Connection Server   Timeout    Ensemble;
     "server-isolate"    [2, 1, 0, 0, 0, 0]   Connection Server   Timeout    Ensemble;

@@ -196,6 +196,7 @@ impl Usage {
         let (outline, program) = (declared.outline, self.programs.len());
         let traits = [
             Some(Trait::Kernel),
+            Some(Trait::WallClock),
             (!outline.is_protected).then_some(Trait::Machine),
             outline.restarts.then_some(Trait::Restarts),
             (plan.clients > 0).then_some(Trait::Ensemble),
@@ -281,6 +282,11 @@ impl Usage {
             self.copies[copy].traits.insert(Trait::Peers);
             self.copies[copy].peers.insert(peer);
         }
+    }
+
+    /// Notes that a test's process has read its wall clock.
+    pub(crate) fn observe_wall_clock(&mut self, copy: usize) {
+        self.copies[copy].traits.insert(Trait::WallClock);
     }
 
     /// Records an occurrence of `site`. Returns `None` if the program has too many other sites.

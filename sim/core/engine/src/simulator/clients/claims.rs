@@ -397,7 +397,7 @@ impl ClientContext<'_> {
     }
 }
 
-fn claimant_name(who: &Claimant) -> Arc<str> {
+pub(super) fn claimant_name(who: &Claimant) -> Arc<str> {
     match who {
         Claimant::Client(client) => format!("client {}", client + 1).into(),
         Claimant::Named(name) => name.clone(),

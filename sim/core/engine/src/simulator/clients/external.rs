@@ -3,7 +3,9 @@
 //! and replaying the run. `environment/external.rs` describes the model.
 
 mod connections;
+mod raw;
 
+use super::test_requests::Mailbox;
 use super::Clients;
 use crate::environment::client_process::{ClientProcess, ExternalClient};
 use crate::environment::external::{
@@ -27,6 +29,10 @@ use zabsim_types::{
 pub(crate) struct External {
     pub(super) settings: ExternalSettings,
     sasl: &'static dyn SaslRelay,
+    /// Whether the connections are a test's raw ones, which have no driver.
+    is_raw: bool,
+    /// The test's ends of those connections.
+    mailboxes: SortedMap<ConnectionId, Mailbox>,
     /// The connections that are open at the client's end.
     pub(super) connections: SortedMap<ConnectionId, Connection>,
     /// The ID of each open connection, by its link number.
@@ -115,6 +121,8 @@ impl External {
         External {
             settings,
             sasl,
+            is_raw: false,
+            mailboxes: SortedMap::new(),
             connections: SortedMap::new(),
             by_link: Lookup::new(),
             by_session: Lookup::new(),
@@ -147,7 +155,7 @@ impl External {
 impl Clients {
     /// Whether the run accepts external clients.
     pub fn accept_external(&self) -> bool {
-        self.external.is_some()
+        self.external.as_ref().is_some_and(|external| !external.is_raw)
     }
 
     /// The inputs that external clients have supplied so far.
@@ -164,7 +172,7 @@ impl Clients {
 
     /// Takes the inputs of a finished run. Returns `None` unless it accepted external clients.
     pub(crate) fn finish_inputs(&mut self) -> Option<RecordedInputs> {
-        let mut external = self.external.take()?;
+        let mut external = self.external.take_if(|external| !external.is_raw)?;
         Some(external.take_record(external.end))
     }
 
@@ -372,13 +380,7 @@ impl Simulator {
                 None
             }
             ExternalInput::Frame(id, frame) => {
-                // The server may have just closed the connection.
-                if let Some(connection) = self.clients.external_mut().connections.get_mut(&id) {
-                    connection.held.push_back(frame);
-                    self.client_context().forward_held_frames(id);
-                } else {
-                    self.client_context().lose_frame(id, frame);
-                }
+                self.client_context().receive_frame(id, frame);
                 None
             }
             ExternalInput::Close(id) => {

@@ -29,9 +29,7 @@ use program_events::ProgramProcess;
 use std::ops::Deref;
 use test_driver::TestDriver;
 use test_processes::TestProcesses;
-use test_requests::Mailbox;
 use zabsim_client::ReadyList;
-use zabsim_collections::SortedMap;
 use zabsim_types::SessionId;
 
 /// The state of all clients. Other subsystems can read the processes as a slice, but can change
@@ -61,8 +59,6 @@ pub struct Clients {
     commands: Vec<zabsim_client::Command>,
     /// The clients whose programs have pending commands.
     with_commands: ReadyList,
-    /// A test's raw connections, by link.
-    raw_connections: SortedMap<u32, Mailbox>,
     /// The codec of the built-in clients' connections, or `None` if frames are not encoded.
     codec: Option<Box<dyn FrameCodec>>,
     /// The state of the async test, or `None` if no test drives the run.
@@ -109,7 +105,6 @@ impl Clients {
             effects: Vec::new(),
             commands: Vec::new(),
             with_commands: ReadyList::default(),
-            raw_connections: SortedMap::new(),
             codec: None,
             test_driver: None,
             programs: Vec::new(),
@@ -137,9 +132,13 @@ impl Clients {
         self.claims.has_open()
     }
 
-    /// Whether a test has opened a connection whose requests are not in the history.
-    pub(crate) fn have_raw_connections(&self) -> bool {
-        !self.raw_connections.is_empty()
+    pub(crate) fn step_counter(&self) -> StepCounter {
+        self.step_counter.clone()
+    }
+
+    /// Whether a thread outside the simulation has woken a task.
+    pub(crate) fn were_woken_from_outside(&self) -> bool {
+        self.executor.was_woken_from_outside()
     }
 
     /// Asks the programs to finish, and starts to count the responses after the last fault.
@@ -155,7 +154,7 @@ impl Clients {
         for client in &self.processes {
             client.port.kill();
         }
-        drop(self.executor);
+        self.step_counter.in_executor(|| drop(self.executor));
         self.test_driver.into_iter().for_each(TestDriver::shut_down);
     }
 }

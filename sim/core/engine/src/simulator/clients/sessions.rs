@@ -2,6 +2,7 @@
 //! code called its *program*. A *port* is the channel between the program and the session. The
 //! handlers step the sessions, run the programs and record the history of operations.
 
+use super::claims::claimant_name;
 use crate::environment::client_process::DeferredEvent;
 use crate::environment::event_queue::Event;
 use crate::environment::event_queue::Queue;
@@ -17,12 +18,12 @@ use crate::simulator::recorder::Recorder;
 use crate::simulator::servers::Servers;
 use crate::simulator::{ClientContext, Simulator};
 use crate::spec::FIRST_SCRIPTED_CALL;
-use zabsim_client::{Command, Effect, Input, Outcome as CallOutcome};
+use zabsim_client::{Command, Effect, Input, Outcome as CallOutcome, Sharing};
 use zabsim_collections::CompactSort;
 use zabsim_types::api_log::ApiEvent;
 use zabsim_types::{
     CallId, ClientFrame, ConnectRequest, ErrorCode, HistoryEvent, HistoryKind, Op, OpResult, Reply,
-    ServerFrame, ServerId, SessionChange, SessionId, Time, diagnosis,
+    ServerFrame, ServerId, SessionChange, SessionId, Time, UNLIMITED_GRACE_US, diagnosis,
 };
 
 use crate::environment::clock::Clock;
@@ -538,22 +539,16 @@ impl Simulator {
                 return self.client_context().arrive_at_duplicate(client, arrival);
             }
             LinkKind::External => return self.arrive_at_external(arrival),
-            LinkKind::Zab | LinkKind::Client | LinkKind::Raw => {}
+            LinkKind::Zab | LinkKind::Client => {}
         }
         let link = arrival.link;
-        let kind = arrival.kind;
         let input = match arrival.item {
             Item::Accepted => Input::Connected,
             Item::Refused | Item::Broken => Input::Disconnected,
             Item::ToClient(frame) => Input::Frame(*frame),
             item => unreachable!("a client should never receive {item:?}"),
         };
-        match kind {
-            LinkKind::Raw => self
-                .client_context()
-                .arrive_at_raw_connection(client, link, input),
-            _ => self.client_input(client, Some(link), input),
-        }
+        self.client_input(client, Some(link), input);
     }
 
     /// Runs the woken programs and performs their commands until all of them are blocked.
@@ -579,7 +574,8 @@ impl Simulator {
                 return;
             }
             self.clients.update_test_clocks(self.now);
-            self.clients.executor.run_until_idle();
+            let clients = &mut self.clients;
+            clients.step_counter.in_executor(|| clients.executor.run_until_idle());
             if cfg!(feature = "madsim")
                 && let Some(message) = self.clients.executor.panic()
             {
@@ -588,7 +584,7 @@ impl Simulator {
                         .with_error(message),
                 );
             }
-            if self.clients.has_test_processes() {
+            if self.clients.has_test_driver() {
                 self.handle_process_exits();
             }
             let mut from = 0;
@@ -657,12 +653,19 @@ impl Simulator {
                 end: Some(end),
             } => {
                 let place = self.clients[client].port.place_of_claim(&what);
-                if let Some((test, place)) = self.clients.test_driver.as_mut().zip(place) {
+                let sharing = place.map_or(Sharing::Exclusive, |(_, sharing)| sharing);
+                let who = self.clients.claimant_of(client).filter(|_| sharing != Sharing::Exclusive);
+                if let Some((test, (place, _))) = self.clients.test_driver.as_mut().zip(place) {
                     (test.record.claim_places).push((self.now, what.clone(), place));
+                    let key = who.map(|who| (self.now, what.clone(), claimant_name(&who)));
+                    test.record.sharings.extend(key.map(|key| (key, sharing)));
                 }
                 let grace = self.plan.claim_grace_us.iter().rfind(|it| *it.0 == *what);
                 let terms = super::claims::Terms {
-                    grace_us: grace.map(|it| it.1),
+                    grace_us: match sharing {
+                        Sharing::Exclusive => grace.map(|(_, grace_us)| *grace_us),
+                        _ => Some(UNLIMITED_GRACE_US),
+                    },
                     ..end.into()
                 };
                 match self.clients[client].test_process {

@@ -106,7 +106,7 @@ impl Simulator {
 
     /// Starts `future` as the client's program and runs it until it blocks.
     fn spawn(&mut self, client: usize, future: BoxFuture) {
-        let (future, outcome) = guarded(future, &self.clients.step_counter);
+        let (future, outcome) = guarded(future, self.clients[client].id.0, &self.clients.step_counter);
         self.clients.processes[client].program = Some(outcome);
         let process = self.clients[client].id.0;
         self.clients[client].port.set_now(self.now);

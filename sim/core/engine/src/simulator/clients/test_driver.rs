@@ -6,19 +6,17 @@ mod faults;
 
 use crate::environment::event_queue::Event;
 use crate::environment::executor::{BoxFuture, Outcome, TEST_PROCESS, guarded};
-use crate::environment::network::{Item, LinkKind, Node};
 use crate::record::test_record::{TestCheck, TestRecord};
-use crate::record::trace::Entry;
 use crate::simulator::clients::Clients;
 use crate::simulator::clients::test_requests::{
-    Caller, Mailbox, TestChannel, TestRequest, TestResponse, executor_process,
+    Caller, TestChannel, TestRequest, TestResponse, executor_process,
 };
 use crate::simulator::control::Control;
 use crate::simulator::faults::Faults;
 use crate::simulator::servers::Servers;
 use crate::simulator::{ClientContext, Ending, Simulator};
-use zabsim_client::Input;
-use zabsim_types::{ClientFrame, ServerId, Time, diagnosis};
+use zabsim_client::{Activity, WallClock};
+use zabsim_types::{Time, diagnosis};
 
 /// The simulator's state for a running test.
 pub(super) struct TestDriver {
@@ -47,6 +45,8 @@ pub(crate) struct TestMode {
     pub(crate) has_exact_clocks: bool,
     /// Whether this is a control run, which ignores the faults that the test requests.
     pub(crate) is_control: bool,
+    /// Whether the clients capture the places at which the test's code waits and loses requests.
+    pub(crate) tracks_places: bool,
 }
 
 /// A task of a test.
@@ -86,13 +86,14 @@ impl Clients {
         process: Option<usize>,
         spawned_at: Caller,
     ) -> Outcome {
-        let (future, outcome) = guarded(future, &self.step_counter);
+        let number = process.map_or(TEST_PROCESS, executor_process);
+        let (future, outcome) = guarded(future, number, &self.step_counter);
         self.test_driver().tasks.push(TestTask {
             outcome: outcome.clone(),
             process,
             spawned_at,
         });
-        (self.executor).spawn(process.map_or(TEST_PROCESS, executor_process), future);
+        self.executor.spawn(number, future);
         self.has_runnable_tasks = true;
         outcome
     }
@@ -150,15 +151,29 @@ impl Clients {
             .for_each(|id| self.wake_test(now, id));
     }
 
+    /// Moves the places that the clients have captured to the test's record.
+    pub(super) fn keep_places(&mut self) {
+        for index in 0..self.len() {
+            let (client, mut places) = (&self[index], self[index].port.take_places());
+            let is_running = client.alive && !self.is_retired(index);
+            places.retain(|place| is_running || place.activity == Activity::LostRequest);
+            let name = self.client_name(client.id);
+            (self.test_driver().record.places).extend(places.into_iter().map(|place| (name.clone(), place)));
+        }
+    }
+
     /// Takes the record of the test's run, which is empty if there is no test.
     pub(crate) fn take_test_record(&mut self, faults: &Faults) -> TestRecord {
-        let test_driver = self.test_driver.as_mut();
-        TestRecord {
-            has_planned_faults: faults.has_planned_fired(),
-            ..test_driver.map_or_else(Default::default, |driver| {
-                std::mem::take(&mut driver.record)
-            })
+        if self.test_driver.is_some() {
+            self.keep_places();
         }
+        let Some(driver) = &mut self.test_driver else {
+            return TestRecord { has_planned_faults: faults.has_planned_fired(), ..TestRecord::default() };
+        };
+        let (mut record, marks) = (std::mem::take(&mut driver.record), driver.channel.take_marks());
+        record.has_peer_traffic = self.executor.nodes().is_some_and(|nodes| nodes.has_traffic());
+        record.client_names = Vec::from_iter(self.iter().map(|client| self.client_name(client.id)));
+        TestRecord { has_planned_faults: faults.has_planned_fired(), marks, ..record }
     }
 
     /// Performs the checks of the test's own code.
@@ -218,8 +233,15 @@ impl ClientContext<'_> {
         if owner.is_none() {
             self.faults.add_test_client(client as u32 + 1);
         }
+        let tracks_places = self.clients.test_driver().mode.tracks_places;
+        let mut wall_clock = WallClock::default();
+        wall_clock.jump(self.servers.clock_start_us(self.plan) as i64);
         let process = &mut self.clients.processes[client];
         process.port.set_now(self.now);
+        process.port.set_wall_clock(wall_clock);
+        if tracks_places {
+            process.port.track_places();
+        }
         (process.is_test_client, process.test_process) = (true, owner);
         process.session.abandon_after_lost_close();
         owner.inspect(|index| self.add_process_client(*index, client));
@@ -253,7 +275,8 @@ impl Simulator {
         self.run_programs();
         let is_finished = self.run_test_until(self.now.plus(limit_us), |_| outcome.ended());
         if is_finished && !self.control.is_halted() {
-            self.clients.test_driver().record.end = self.now;
+            let record = &mut self.clients.test_driver().record;
+            (record.body_end, record.end) = (self.now, self.now);
         }
         match is_finished {
             true => Ok(()),
@@ -292,7 +315,7 @@ impl Simulator {
     fn handle_request(&mut self, channel: &TestChannel, request_id: u32, request: TestRequest) {
         let response = match request {
             // The process has crashed or exited since it made the request.
-            TestRequest::Client(Some(index)) | TestRequest::Spawn(_, Some(index), _)
+            TestRequest::Client(Some(index)) | TestRequest::Spawn(_, Some(index), _) | TestRequest::Connect(_, Some(index), _)
                 if !self.clients.is_process_running(index) =>
             {
                 return;
@@ -334,18 +357,18 @@ impl Simulator {
                 TestResponse::Injected(self.inject_by_number(number, fault, lasts_us))
             }
             TestRequest::Expire(client) => TestResponse::Injected(self.expire_for_test(&client)),
-            TestRequest::Connect(server, caller) => {
+            TestRequest::Connect(server, owner, caller) => {
                 if !self.client_context().require_servers(vec![server], caller) {
                     return;
                 }
-                TestResponse::Connected(self.client_context().open_raw_connection(server))
+                TestResponse::Connected(self.open_raw_connection(server, owner))
             }
-            TestRequest::Send(link, frame) => {
-                self.client_context().send_raw_frame(link, frame);
+            TestRequest::Send(id, frame) => {
+                self.send_raw_frame(id, frame);
                 TestResponse::Done
             }
-            TestRequest::Close(link) => {
-                self.client_context().close_raw_connection(link);
+            TestRequest::Close(id) => {
+                self.close_raw_connection(id);
                 TestResponse::Done
             }
             TestRequest::Spawn(future, process, caller) => {
@@ -371,40 +394,3 @@ impl Simulator {
     }
 }
 
-/// Raw connections, on which a test sends and receives individual frames. Each has its own client
-/// process, which does nothing else.
-impl ClientContext<'_> {
-    fn open_raw_connection(&mut self, server: ServerId) -> Mailbox {
-        let client = self.new_client();
-        self.clients.processes[client].is_test_client = true;
-        let (node, to) = (self.servers.client_node(client), Node::from(server.0) - 1);
-        let kind = LinkKind::Raw;
-        let link = self.net.connect(self.queue, self.now, kind, node, to);
-        let mailbox = Mailbox::new(link);
-        self.clients.raw_connections.insert(link, mailbox.clone());
-        mailbox
-    }
-
-    fn send_raw_frame(&mut self, link: u32, frame: ClientFrame) {
-        let node = self.net.initiator(link);
-        let item = Item::ToServer(Box::new(frame));
-        self.net.send(self.queue, self.now, link, node, item);
-    }
-
-    fn close_raw_connection(&mut self, link: u32) {
-        let node = self.net.initiator(link);
-        self.net.close(self.queue, self.now, link, node);
-    }
-
-    pub(in crate::simulator) fn arrive_at_raw_connection(
-        &mut self,
-        client: usize,
-        link: u32,
-        input: Input,
-    ) {
-        let actor = super::sessions::actor_of(client);
-        self.observer().record(actor, &Entry::ClientInput(&input));
-        self.clients.raw_connections[&link].put(input);
-        self.clients.has_runnable_tasks = true;
-    }
-}

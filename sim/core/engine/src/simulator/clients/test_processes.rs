@@ -4,10 +4,12 @@
 //! with the same index. A fault changes that entry, and [`Simulator::update_process`] then applies
 //! the entry to the process's tasks and clients. Each start of a process creates a new client.
 
+mod deadlocks;
 mod ending;
 mod nodes;
 mod sites;
 
+use zabsim_client::WallClock;
 use super::claims::Claimant;
 use super::program_events::ProgramProcess;
 use super::test_requests::{ProcessCode, ProcessEnd, ProcessExit, executor_process};
@@ -62,6 +64,10 @@ struct TestProcess {
     /// The IDs of the requests that wait for the process to finish.
     waiters: Vec<u32>,
     node_faults: NodeFaults,
+    /// The wall clock of its machine, which survives restarts.
+    wall_clock: WallClock,
+    /// The injection that makes that clock drift, if any.
+    drifts_by: Option<u32>,
 }
 
 impl Clients {
@@ -82,7 +88,9 @@ impl Clients {
     /// Whether `client` belongs to a process that has since exited or restarted.
     pub(super) fn is_retired(&self, client: usize) -> bool {
         let all = &self.test_processes.all;
-        (self[client].test_process).is_some_and(|index| !all[index].clients.contains(&client))
+        // The client of a raw connection has no code of its own, and a later start can reuse it.
+        let process = self[client].test_process.filter(|_| self[client].external.is_none());
+        process.is_some_and(|index| !all[index].clients.contains(&client))
     }
 
     /// Completes the request with this ID once the process has ended permanently.
@@ -93,11 +101,33 @@ impl Clients {
         }
     }
 
-    fn drop_tasks(&mut self, now: Time, control: &mut Control, index: usize) {
-        self.executor.kill(executor_process(index));
+    /// Stops the tasks of a process. Their destructors run unless it has a `crash` of this kind.
+    fn stop_tasks(&mut self, now: Time, control: &mut Control, index: usize, crash: Option<Termination>) {
+        let process = executor_process(index);
+        self.step_counter.in_executor(|| match crash {
+            Some(kind) => self.executor.freeze(process, kind != Termination::Machine),
+            None => self.executor.kill(process),
+        });
         self.check_test_tasks(now, control);
         self.test_driver().forget_tasks(index);
         self.has_runnable_tasks = true;
+    }
+
+    /// Applies a fault, or its end, to the wall clock of a process.
+    fn order_wall_clock(&mut self, now: Time, index: usize, order: HostOrder) {
+        let process = &mut self.test_processes.all[index];
+        match order {
+            HostOrder::MoveClock(by_us) => process.wall_clock.jump(by_us),
+            HostOrder::Drift { injection, ppm } => {
+                process.drifts_by = Some(injection);
+                process.wall_clock.drift(now, ppm);
+            }
+            HostOrder::Restore { injection } if process.drifts_by == Some(injection) => process.wall_clock.drift(now, 0),
+            _ => return,
+        }
+        for client in &process.clients {
+            self.processes[*client].port.set_wall_clock(process.wall_clock);
+        }
     }
 
     /// Schedules the first [`Event::PollProcesses`].
@@ -112,6 +142,8 @@ impl ClientContext<'_> {
     /// Makes a new client part of a running process, with the faults that are active on it.
     pub(super) fn add_process_client(&mut self, index: usize, client: usize) {
         self.clients.process(index).clients.push(client);
+        let wall_clock = self.clients.process(index).wall_clock;
+        self.clients[client].port.set_wall_clock(wall_clock);
         self.faults
             .impair_new_client(self.net, self.servers, ProgramId(index as u32 + 1), client);
         if self.clients.process(index).is_paused {
@@ -125,7 +157,11 @@ impl Simulator {
     pub(super) fn add_process(&mut self, name: &str, code: ProcessCode) {
         let index = self.clients.programs.len();
         self.clients.programs.push(ProgramProcess::of_test(name));
+        let mut wall_clock = WallClock::default();
+        wall_clock.jump(self.servers.clock_start_us(&self.plan) as i64);
         self.clients.test_processes.all.push(TestProcess {
+            wall_clock,
+            drifts_by: None,
             code,
             clients: Vec::new(),
             is_paused: false,
@@ -158,7 +194,7 @@ impl Simulator {
             HostOrder::Crash(Unsynced::Kept) => self.crash_process(index, Termination::Flushed),
             HostOrder::Crash(_) => self.crash_process(index, Termination::Machine),
             HostOrder::Restart { .. } => self.exit_process(index),
-            _ => {}
+            _ => self.clients.order_wall_clock(self.now, index, order),
         }
         match order {
             HostOrder::Resume | HostOrder::Start if is_at_site => {
@@ -190,6 +226,7 @@ impl Simulator {
             self.clients.observe_process_start(&self.faults, index);
             let client = self.client_context().new_test_client(Some(index));
             let client = self.clients[client].port.client();
+            self.clients.test_driver().channel.set_client(index, client.clone());
             let main = (self.clients.process(index).code)(client);
             self.clients.spawn_test_task(main, Some(index), None);
         }
@@ -212,18 +249,20 @@ impl Simulator {
         }
     }
 
-    /// Drops the tasks of a process without letting them clean up.
+    /// Stops the tasks of a process without letting them clean up.
     fn crash_process(&mut self, index: usize, termination: Termination) {
         for client in self.clients.clients_of(index) {
-            self.client_context().terminate_client(client, termination);
+            if self.clients[client].external.is_none() {
+                self.client_context().terminate_client(client, termination);
+            }
         }
-        self.clients.drop_tasks(self.now, &mut self.control, index);
+        self.clients.stop_tasks(self.now, &mut self.control, index, Some(termination));
         self.retire_clients(index);
     }
 
     /// Drops the tasks of a process, lets their destructors run, and closes its sessions.
     fn exit_process(&mut self, index: usize) {
-        self.clients.drop_tasks(self.now, &mut self.control, index);
+        self.clients.stop_tasks(self.now, &mut self.control, index, None);
         for client in self.clients.process(index).clients.clone() {
             let handle = self.clients[client].port.client();
             if !handle.state().is_over() {
@@ -234,8 +273,11 @@ impl Simulator {
         self.retire_clients(index);
     }
 
-    /// Ends the claims of a process whose tasks have been dropped, and detaches its clients.
+    /// Ends the claims of a process whose tasks have stopped, closes its raw connections, and detaches its clients.
     fn retire_clients(&mut self, index: usize) {
+        for id in self.clients.connections_of(index) {
+            self.client_context().close_external(id);
+        }
         let name = self.clients.programs()[index].name().clone();
         self.client_context().end_claims_of(&Claimant::Named(name));
         self.clients.process(index).is_paused = false;
@@ -260,6 +302,14 @@ impl Simulator {
     /// because a killed process must not clean up.
     pub(super) fn handle_process_exits(&mut self) {
         for ProcessExit { client, end } in self.clients.test_driver().channel.take_exits() {
+            let Some(client) = client else {
+                if let ProcessEnd::Failed { message, is_transient } = end
+                    && !(is_transient && self.faults.has_any_fired())
+                {
+                    self.client_context().fail_test(&format!("the test returned an error: {message}"));
+                }
+                continue;
+            };
             let client = self
                 .clients
                 .client_number(&client)
@@ -273,6 +323,7 @@ impl Simulator {
                 ProcessEnd::Returned => {
                     self.recorder
                         .log_text(self.now, Topic::Process, name, "returns".into());
+                    self.clients.test_driver().record.has_finished_process = true;
                     self.finish_process(index);
                 }
                 ProcessEnd::Failed {
@@ -298,6 +349,7 @@ impl Simulator {
                     );
                 }
                 ProcessEnd::Failed { message, .. } => {
+                    self.clients.test_driver().record.has_unexplained_error = self.faults.has_any_fired();
                     self.client_context()
                         .fail_test(&format!("{name} returned an error: {message}"));
                 }

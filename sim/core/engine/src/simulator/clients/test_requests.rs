@@ -1,16 +1,17 @@
 //! Carries requests from a test to the simulator, and the results back.
 
-use crate::environment::executor::{BoxFuture, CurrentProcess, TEST_PROCESS};
+use crate::environment::executor::{BoxFuture, CurrentProcess, TEST_PROCESS, is_timeout};
+use crate::environment::external::{ConnectionId, ExternalOutput};
 use crate::record::test_record::TestCheck;
 use crate::spec::{Action, ProgramFault};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::future::Future;
 use std::panic::Location;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
-use zabsim_client::{Client, Input};
+use zabsim_client::{Client, ContactLost, Error};
 use zabsim_collections::SortedMap;
 use zabsim_types::{ClientFrame, ServerFrame, ServerId, Time};
 
@@ -58,12 +59,12 @@ pub(crate) enum TestRequest {
     Check(Box<dyn FnOnce() -> TestCheck + Send>),
     /// Fail the test with this message.
     Fail(String),
-    /// Open a raw connection to this server.
-    Connect(ServerId, Caller),
-    /// Send a frame on the raw connection with this link number.
-    Send(u32, ClientFrame),
-    /// Close the raw connection with this link number.
-    Close(u32),
+    /// Open a raw connection to this server, for this process.
+    Connect(ServerId, Option<usize>, Caller),
+    /// Send a frame on this raw connection.
+    Send(ConnectionId, ClientFrame),
+    /// Close this raw connection.
+    Close(ConnectionId),
 }
 
 /// The way in which the main task of a test's process has ended.
@@ -79,10 +80,32 @@ pub(crate) enum ProcessEnd {
     Killed,
 }
 
-/// The end of a main task.
+impl ProcessEnd {
+    /// Describes the end of a main task with `error`. A fault can cause it if it, or one of its
+    /// sources, is an I/O error, a timeout, or the loss of a connection or a session.
+    pub(crate) fn failed(error: &Error) -> ProcessEnd {
+        ProcessEnd::Failed { message: error.to_string(), is_transient: is_transient(error) }
+    }
+
+    /// Like [`ProcessEnd::failed`], for a detached task that was spawned at `place`.
+    pub(crate) fn failed_in_task(error: &Error, place: &Location<'_>) -> ProcessEnd {
+        let text = error.chain().next().map(ToString::to_string).unwrap_or_default();
+        ProcessEnd::Failed {
+            message: format!("{text}, in a detached task ({}:{})", place.file(), place.line()),
+            is_transient: is_transient(error),
+        }
+    }
+}
+
+fn is_transient(error: &Error) -> bool {
+    (error.chain()).any(|error| error.is::<ContactLost>() || error.is::<std::io::Error>() || is_timeout(error))
+}
+
+/// The end of a main task, or the failure of a detached one.
 pub(crate) struct ProcessExit {
-    /// The client that the task received, which identifies the process and its start.
-    pub(crate) client: Client,
+    /// The client that the main task received, which identifies the process and its start. `None`
+    /// for a task of the test's body.
+    pub(crate) client: Option<Client>,
     pub(crate) end: ProcessEnd,
 }
 
@@ -105,7 +128,7 @@ impl fmt::Debug for TestResponse {
         match self {
             TestResponse::Done => write!(f, "Done"),
             TestResponse::Client(_) => write!(f, "Client"),
-            TestResponse::Connected(mailbox) => write!(f, "Connected({})", mailbox.link),
+            TestResponse::Connected(mailbox) => write!(f, "Connected({:?})", mailbox.id),
             TestResponse::Leader(leader) => write!(f, "Leader({leader})"),
             TestResponse::Injected(what) => write!(f, "Struck({what:?})"),
         }
@@ -125,15 +148,19 @@ struct Inner {
     /// The requests that the simulator has not taken yet, with their IDs.
     requests: Vec<(u32, TestRequest)>,
     /// The responses that the test has not taken yet, by request ID.
-    responses: SortedMap<u32, TestResponse>,
+    responses: BTreeMap<u32, TestResponse>,
     /// The IDs of the requests whose responses are discarded.
     unawaited: BTreeSet<u32>,
     /// The task that waits for each response, by request ID.
-    wakers: SortedMap<u32, Waker>,
+    wakers: BTreeMap<u32, Waker>,
     /// The seed with which the run starts.
     seed: u64,
     /// The names of the test's processes, in order of their creation.
     names: Vec<String>,
+    /// The client that each process has received at its latest start, by the index of the process.
+    clients: SortedMap<usize, Client>,
+    /// Whether the run has reached each situation that the test has marked.
+    marks: BTreeMap<String, bool>,
     /// The exits that the simulator has not taken yet.
     exits: Vec<ProcessExit>,
     /// The number of random streams that each executor process has created.
@@ -187,6 +214,30 @@ impl TestChannel {
         Some(self.lock().names[index].clone())
     }
 
+    /// Returns the name of this executor process, or `None` unless it is a named one.
+    pub(crate) fn name_of(&self, process: u32) -> Option<String> {
+        let index = process.checked_sub(FIRST_NAMED_PROCESS)?;
+        self.lock().names.get(index as usize).cloned()
+    }
+
+    pub(crate) fn set_client(&self, index: usize, client: Client) {
+        self.lock().clients.insert(index, client);
+    }
+
+    /// Returns the client that the running process has received, or `None` for the test's body.
+    pub(crate) fn current_client(&self) -> Option<Client> {
+        let index = self.current_process()?;
+        self.lock().clients.get(&index).cloned()
+    }
+
+    pub(crate) fn mark(&self, name: &str, is_reached: bool) {
+        *self.lock().marks.entry(name.into()).or_default() |= is_reached;
+    }
+
+    pub(crate) fn take_marks(&self) -> BTreeMap<String, bool> {
+        std::mem::take(&mut self.lock().marks)
+    }
+
     /// Counts a new random stream of the running process, and returns its number.
     pub(crate) fn next_stream(&self) -> u64 {
         let process = self
@@ -234,6 +285,7 @@ impl TestChannel {
         PendingRequest {
             channel: self.clone(),
             request_id,
+            is_done: false,
         }
     }
 
@@ -273,19 +325,34 @@ impl TestChannel {
 pub(crate) struct PendingRequest {
     channel: TestChannel,
     request_id: u32,
+    is_done: bool,
+}
+
+impl Drop for PendingRequest {
+    fn drop(&mut self) {
+        if !self.is_done {
+            let mut inner = self.channel.lock();
+            inner.wakers.remove(&self.request_id);
+            if inner.responses.remove(&self.request_id).is_none() {
+                inner.unawaited.insert(self.request_id);
+            }
+        }
+    }
 }
 
 impl Future for PendingRequest {
     type Output = TestResponse;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<TestResponse> {
-        let mut inner = self.channel.lock();
-        match inner.responses.remove(&self.request_id) {
-            Some(response) => Poll::Ready(response),
+        let this = self.get_mut();
+        let mut inner = this.channel.lock();
+        match inner.responses.remove(&this.request_id) {
+            Some(response) => {
+                this.is_done = true;
+                Poll::Ready(response)
+            }
             None => {
-                inner
-                    .wakers
-                    .insert(self.request_id, context.waker().clone());
+                inner.wakers.insert(this.request_id, context.waker().clone());
                 Poll::Pending
             }
         }
@@ -296,8 +363,7 @@ impl Future for PendingRequest {
 /// have not been consumed. Clones share the frames.
 #[derive(Clone)]
 pub(crate) struct Mailbox {
-    /// The connection's link number in the simulated network.
-    pub(crate) link: u32,
+    pub(crate) id: ConnectionId,
     inbox: Arc<Mutex<Inbox>>,
 }
 
@@ -309,14 +375,15 @@ pub(crate) struct Inbox {
     accepted: bool,
     /// Whether the connection was refused or has ended.
     pub(crate) closed: bool,
+    pub(crate) was_reset: bool,
     /// The task that waits for the next frame or connection event, if any.
     pub(crate) waker: Option<Waker>,
 }
 
 impl Mailbox {
-    pub(crate) fn new(link: u32) -> Mailbox {
+    pub(crate) fn new(id: ConnectionId) -> Mailbox {
         Mailbox {
-            link,
+            id,
             inbox: Arc::default(),
         }
     }
@@ -338,15 +405,15 @@ impl Mailbox {
         .await
     }
 
-    /// Delivers a connection event or a frame and wakes the waiting task.
-    pub(crate) fn put(&self, input: Input) {
+    /// Delivers `output`, or with `None` the server's acceptance, and wakes the waiting task.
+    pub(crate) fn put(&self, output: Option<ExternalOutput>) {
         let waker = {
             let mut inbox = self.lock();
-            match input {
-                Input::Connected => inbox.accepted = true,
-                Input::Frame(frame) => inbox.frames.push_back(frame),
-                Input::Disconnected => inbox.closed = true,
-                other => unreachable!("{other:?} cannot arrive on a connection"),
+            match output {
+                None => inbox.accepted = true,
+                Some(ExternalOutput::Frame(_, frame)) => inbox.frames.push_back(frame),
+                Some(ExternalOutput::Closed(_)) => inbox.closed = true,
+                Some(ExternalOutput::Broken(_)) => (inbox.closed, inbox.was_reset) = (true, true),
             }
             inbox.waker.take()
         };

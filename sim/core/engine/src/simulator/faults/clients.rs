@@ -73,31 +73,27 @@ impl Injector<'_> {
     pub(super) fn kill_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
         self.apply_to_clients(context, &clients, "kills", |injector, client| {
-            match injector.clients[client].external {
+            let process = &injector.clients[client];
+            let order = match (process.test_process, &process.external) {
+                (Some(index), _) => return injector.crash_program(context, index, Unsynced::Kept),
                 // The simulator cannot kill an external process, so it resets the connection.
-                Some(_) => injector
-                    .orders
-                    .push(Order::Client(client, ClientOrder::Reset)),
-                None => match injector.clients[client].test_process {
-                    Some(index) => injector.crash_program(context, index, Unsynced::Kept),
-                    None => injector
-                        .orders
-                        .push(Order::Client(client, ClientOrder::Crash)),
-                },
-            }
+                (None, Some(_)) => ClientOrder::Reset,
+                (None, None) => ClientOrder::Crash,
+            };
+            injector.orders.push(Order::Client(client, order));
         })
     }
 
     pub(super) fn pause_clients(&mut self, context: FaultContext) -> Option<String> {
         let clients = self.pick_clients(context);
         self.apply_to_clients(context, &clients, "pauses", |injector, client| {
+            if let Some(index) = injector.clients[client].test_process {
+                return injector.pause_program(context, index);
+            }
             if injector.clients[client].external.is_some() {
                 // The simulator cannot pause an external process, so it cuts the client off. The
                 // servers cannot tell the difference.
                 return injector.disrupt_client(context.injection, client, Disruption::Cut);
-            }
-            if let Some(index) = injector.clients[client].test_process {
-                return injector.pause_program(context, index);
             }
             injector
                 .orders

@@ -98,8 +98,7 @@ impl Injector<'_> {
     ) -> bool {
         let is_test_process = self.clients.has_test_processes();
         match fault {
-            // A test's process has built-in clients, and no wall clock.
-            ProgramFault::ClockJump { .. } if is_test_process => return false,
+            // A test's process has built-in clients, which only the network can disturb.
             ProgramFault::Stall if is_test_process => {
                 let host = (self.servers.len() + index) as Node;
                 let paths = Vec::from_iter((0..self.servers.len() as Node).map(|to| (host, to)));

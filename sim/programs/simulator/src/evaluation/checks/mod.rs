@@ -2,6 +2,7 @@
 
 pub(crate) mod hints;
 pub(crate) mod holders;
+mod masked_exits;
 pub(crate) mod programming_error;
 pub(crate) mod properties;
 pub(crate) mod recovery;
@@ -20,6 +21,7 @@ pub(crate) const OF_EXECUTIONS: &[Check] = &[hints::CHECK, start_date::CHECK];
 pub(crate) const OF_TESTS: &[Check] = &[
     session_storms::CHECK,
     restarts::CHECK,
+    masked_exits::CHECK,
     properties::CHECK,
     holders::CHECK,
     virtual_threads::CHECK,

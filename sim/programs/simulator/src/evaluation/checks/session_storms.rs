@@ -4,7 +4,7 @@
 //! fault, so such a storm can keep a real ensemble from recovering.
 
 use crate::evaluation::check::{Check, Results, Run};
-use crate::run::recovery::is_required;
+use crate::spec::levels::is_required;
 use std::collections::BTreeMap;
 use zabsim_engine::environment::external::ExternalInput;
 use zabsim_engine::spec::hints::Hint;

@@ -6,7 +6,7 @@
 
 use super::programming_error::is_programming_error;
 use crate::evaluation::check::{Check, Results, Run};
-use crate::run::recovery::is_required;
+use crate::spec::levels::is_required;
 use std::collections::BTreeMap;
 use zabsim_engine::spec::Signal;
 use zabsim_types::diagnosis;

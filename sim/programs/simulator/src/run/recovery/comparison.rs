@@ -1,5 +1,7 @@
 //! Compares a run with its control runs, and confirms each suspicion with a continuation.
 
+use zabsim_types::seed_cycles;
+use super::takeover;
 use super::control::Control;
 use super::control::unchecked;
 use super::execution::{Executor, Schedule};
@@ -138,7 +140,11 @@ impl Comparison<'_> {
                 return Ok(());
             }
         }
-        for suspicion in self.takeovers(&control) {
+        let roles = match seed_cycles::requires_takeover(self.seed) {
+            true => self.with_levels(control.properties.clone()),
+            false => Vec::new(),
+        };
+        for suspicion in takeover::suspicions(&self.executor, &control, roles, self.seen.origin) {
             self.pursue(suspicion, found, outcome)?;
             if found.has_failed() {
                 break;

@@ -2,6 +2,7 @@
 
 use super::observation::Observation;
 use super::suspicion::{Suspicion, WARNING_PATIENCE_US};
+use crate::evaluation::checks::recovery::ANY_REQUEST;
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 use zabsim_engine::spec::{ExceptionalRole, InferredProperty, Omission, Signal};
@@ -15,6 +16,15 @@ impl Observation {
     pub(super) fn has_moved(&self, property: &InferredProperty) -> bool {
         if property.signal == Signal::Output && self.has_successor(&property.subject) {
             return true;
+        }
+        if property.subject.starts_with(ANY_REQUEST) && !property.is_by_copy() {
+            let idle = self.culprits(property, &self.series_of(property));
+            let copies = Vec::from_iter(self.copies_of(&property.programs));
+            let have_moved = |hosts: &Vec<usize>| {
+                let own = hosts.iter().filter(|host| copies.contains(host));
+                own.count() >= copies.len() && !hosts.iter().any(|host| idle.contains(host))
+            };
+            return !idle.is_empty() && self.assignments.values().any(have_moved);
         }
         if property.signal != Signal::Thread && !property.is_by_copy() {
             return false;

@@ -1,8 +1,9 @@
 //! Executes a run's programs again: without faults, or for longer.
 
+use zabsim_machine::supervisor::Input;
+use zabsim_engine::spec::Unsynced;
 use super::observation::Observation;
 use super::suspicion::{Suspicion, patience_us};
-use super::takeover;
 use crate::hosts::{Hosts, Preloads};
 use crate::run::context::RunContext;
 use crate::run::live::Live;
@@ -110,7 +111,7 @@ impl Schedule {
                 return observe_at(live, live.now().plus(extension_us));
             }
             Schedule::Replay(saved) => {
-                let killed = saved.killed.map(|copy| takeover::kill(live, copy));
+                let killed = saved.killed.map(|copy| kill(live, copy));
                 return Observation {
                     killed,
                     ..observe_at(live, saved.end)
@@ -125,7 +126,7 @@ impl Schedule {
         let holder = suspicion
             .is_takeover
             .then(|| observe_at(live, start).latest_holder(&suspicion.properties[0]));
-        let killed = holder.flatten().map(|copy| takeover::kill(live, copy));
+        let killed = holder.flatten().map(|copy| kill(live, copy));
         loop {
             let seen = Observation {
                 killed,
@@ -262,4 +263,10 @@ impl Executor<'_> {
             None => execute(None),
         }
     }
+}
+
+/// Kills the copy with this index for good, and returns the time with it.
+fn kill(live: &mut Live<'_>, copy: usize) -> (Time, usize) {
+    live.hosts().supervise(Input::Crash(copy, Unsynced::Kept));
+    (live.now(), copy)
 }

@@ -41,7 +41,6 @@ mod watches;
 pub use crate::evaluation::checks::recovery::evidence;
 pub use comparison::Comparison;
 pub use execution::Clients;
-pub(crate) use requirements::is_required;
 use suspicion::{Suspicion, patience_us};
 use zabsim_engine::spec::hints::HintLevel;
 

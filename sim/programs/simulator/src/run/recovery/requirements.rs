@@ -3,6 +3,7 @@
 use super::execution::Executor;
 use super::subjects::{Subjects, directory};
 use crate::evaluation::checks::recovery::{ANY_REQUEST, CLAIM, READ};
+use crate::spec::levels::{is_required, level_named, levels};
 use crate::spec::programs::ProgramSpec;
 use crate::spec::{Expectation, ProgramKind};
 use std::collections::BTreeMap;
@@ -10,7 +11,6 @@ use zabsim_engine::environment::external::ProgramEvent;
 use zabsim_engine::environment::host_event::HostEvent;
 use zabsim_engine::run::RunOutcome;
 use zabsim_engine::spec::{HintLevel, InferredProperty, RequiredHolder, Signal};
-use zabsim_types::redaction::may_stand_for;
 
 /// Whether the run had faults, and all of them have healed.
 pub(super) fn requires_recovery(executor: &Executor<'_>, outcome: &RunOutcome) -> bool {
@@ -73,23 +73,6 @@ pub(super) fn apply_settings(
         property.level = lowest.unwrap_or(property.level);
         property.level != HintLevel::Off
     });
-}
-
-/// Iterates over the names of the properties and signals whose levels `program` sets.
-fn levels(program: &ProgramSpec) -> impl DoubleEndedIterator<Item = (&str, HintLevel)> {
-    let inferred = program.host.inferred_levels.iter();
-    let hints = (program.host.hints.iter()).map(|(hint, level)| (hint.name(), *level));
-    hints.chain(inferred.map(|(name, level)| (&**name, *level)))
-}
-
-fn level_named(name: &str, program: &ProgramSpec) -> Option<HintLevel> {
-    let setting = levels(program).rfind(|(known, _)| may_stand_for(known, name));
-    setting.map(|(_, level)| level)
-}
-
-/// Whether `program` keeps the signal or hint `name` at the level of a failure.
-pub(crate) fn is_required(name: &str, program: &ProgramSpec) -> bool {
-    level_named(name, program).is_none_or(|level| level == HintLevel::Error)
 }
 
 /// Whether `program` allows the loss of the ephemeral nodes that a read of `path` finds.

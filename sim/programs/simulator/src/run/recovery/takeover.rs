@@ -6,56 +6,53 @@
 //! A *role* is a claim or an ephemeral node that has more contenders than holders without faults.
 //! A copy contends for a claim that its program makes, and for a node that it has tried to create.
 
-use super::comparison::Comparison;
 use super::execution::Executor;
 use super::observation::Observation;
 use super::steady_state::SteadyState;
 use super::suspicion::Suspicion;
-use crate::run::live::Live;
 use crate::spec::programs::ProgramSpec;
 use std::collections::{BTreeMap, BTreeSet};
-use zabsim_engine::spec::Unsynced;
 use zabsim_engine::spec::hints::HintLevel;
 use zabsim_engine::spec::{InferredProperty, Signal};
-use zabsim_machine::supervisor::Input;
-use zabsim_types::{Time, seed_cycles};
+use zabsim_types::Time;
 
-impl Comparison<'_> {
-    /// Returns a suspicion for each role, if this seed tests takeovers.
-    pub(super) fn takeovers(&self, control: &SteadyState) -> Vec<Suspicion> {
-        if !seed_cycles::requires_takeover(self.seed) {
-            return Vec::new();
+/// Returns a suspicion for each role among the `required` properties of `control`. `origin` is the
+/// time at which the run's faults ended.
+pub(super) fn suspicions(
+    executor: &Executor<'_>,
+    control: &SteadyState,
+    required: Vec<InferredProperty>,
+    origin: Time,
+) -> Vec<Suspicion> {
+    let mut roles = Vec::<InferredProperty>::new();
+    for property in required {
+        let contenders = match property.signal {
+            Signal::Holder => claimants(&executor.programs, &property),
+            Signal::Ephemeral => control
+                .contenders
+                .get(&property.subject)
+                .copied()
+                .unwrap_or(0),
+            _ => 0,
+        };
+        // Claims come first, and a program's node usually only implements its claim.
+        let is_claimed = |role: &InferredProperty| {
+            role.signal < property.signal && role.programs == property.programs
+        };
+        if !roles.iter().any(is_claimed)
+            && contenders > property.count as usize
+            && property.level == HintLevel::Error
+            && may_kill(executor, &property)
+        {
+            roles.push(property);
         }
-        let mut roles = Vec::<InferredProperty>::new();
-        for property in self.with_levels(control.properties.clone()) {
-            let contenders = match property.signal {
-                Signal::Holder => claimants(&self.executor.programs, &property),
-                Signal::Ephemeral => control
-                    .contenders
-                    .get(&property.subject)
-                    .copied()
-                    .unwrap_or(0),
-                _ => 0,
-            };
-            // Claims come first, and a program's node usually only implements its claim.
-            let is_claimed = |role: &InferredProperty| {
-                role.signal < property.signal && role.programs == property.programs
-            };
-            if !roles.iter().any(is_claimed)
-                && contenders > property.count as usize
-                && property.level == HintLevel::Error
-                && may_kill(&self.executor, &property)
-            {
-                roles.push(property);
-            }
-        }
-        let suspicions = roles.into_iter().filter_map(|role| {
-            let mut suspicion = Suspicion::new(vec![role], self.seen.origin)?;
-            (suspicion.skips_faults, suspicion.is_takeover) = (true, true);
-            Some(suspicion)
-        });
-        suspicions.collect()
     }
+    let suspicions = roles.into_iter().filter_map(|role| {
+        let mut suspicion = Suspicion::new(vec![role], origin)?;
+        (suspicion.skips_faults, suspicion.is_takeover) = (true, true);
+        Some(suspicion)
+    });
+    suspicions.collect()
 }
 
 /// Counts the copies of the programs that have held the claim, or that declare it by name.
@@ -83,12 +80,6 @@ fn may_kill(executor: &Executor<'_>, role: &InferredProperty) -> bool {
                     .all(|copy| selection.allows_kill(copy, &program.name))
         })
     })
-}
-
-/// Kills the copy with this index for good, and returns the time with it.
-pub(super) fn kill(live: &mut Live<'_>, copy: usize) -> (Time, usize) {
-    live.hosts().supervise(Input::Crash(copy, Unsynced::Kept));
-    (live.now(), copy)
 }
 
 impl Observation {

@@ -7,7 +7,7 @@
 use crate::environment::executor::{BoxFuture, NodeStatus};
 use madsim::net::{Endpoint, NetSim, Sender};
 use madsim::task::NodeId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::pin::pin;
@@ -21,6 +21,9 @@ pub(super) const ENSEMBLE: &str = "zookeeper";
 const ENSEMBLE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 78, 0, 1);
 const TEST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 78, 0, 2);
 
+/// The first of the addresses that replaced nodes get.
+const REPLACED_ADDRESSES: Ipv4Addr = Ipv4Addr::new(240, 0, 0, 0);
+
 /// The address to which both ends of a probe bind.
 const PROBE_SOCKET: (Ipv4Addr, u16) = (Ipv4Addr::UNSPECIFIED, u16::MAX);
 
@@ -32,6 +35,8 @@ const RETRY: Duration = Duration::from_millis(1);
 
 /// The probe of one process.
 struct Probe {
+    /// The name of the process.
+    name: String,
     address: IpAddr,
     /// The end at the process, or `None` until it has connected.
     outbound: Option<Sender>,
@@ -62,6 +67,10 @@ pub(super) struct Network {
     probes: Probes,
     /// The number of messages that [`Network::probe`] has sent.
     probe_messages: u64,
+    /// The paths that are clogged, as sender and receiver.
+    blocked: BTreeSet<(NodeId, NodeId)>,
+    /// The number of nodes that others have replaced.
+    replaced_count: u32,
 }
 
 impl Network {
@@ -74,6 +83,8 @@ impl Network {
             ensemble,
             probes: Probes::default(),
             probe_messages: 0,
+            blocked: BTreeSet::new(),
+            replaced_count: 0,
         }
     }
 
@@ -82,12 +93,33 @@ impl Network {
         self.net.set_ip(node, address.into());
         self.net.add_dns_record(name, address.into());
         let probe = Probe {
+            name: name.into(),
             address: address.into(),
             outbound: None,
             inbound: None,
             refusals: 0,
         };
         self.probes.lock().insert(process, probe);
+    }
+
+    pub(super) fn name_of(&self, process: u32) -> Option<String> {
+        Some(self.probes.lock().get(&process)?.name.clone())
+    }
+
+    /// Moves the address and the blocked paths of `process` from the node `old` to the node `new`.
+    pub(super) fn replace(&mut self, process: u32, old: NodeId, new: NodeId) {
+        self.replaced_count += 1;
+        let unused = Ipv4Addr::from_bits(REPLACED_ADDRESSES.to_bits() + self.replaced_count);
+        self.net.set_ip(old, unused.into());
+        self.probes.update(process, |probe| {
+            self.net.set_ip(new, probe.address);
+            self.probe_messages += u64::from(probe.outbound.take().is_some());
+            (probe.inbound, probe.refusals) = (None, 0);
+        });
+        let moved = |node: NodeId| if node == old { new } else { node };
+        for (from, to) in std::mem::take(&mut self.blocked) {
+            self.set_blocked(moved(from), moved(to), true);
+        }
     }
 
     /// Returns the task of the servers' node.
@@ -151,16 +183,19 @@ impl Network {
     }
 
     /// Opens the paths of `node` that the test has clogged, except those to single processes.
-    pub(super) fn unclog(&self, node: NodeId) {
+    pub(super) fn unclog(&mut self, node: NodeId) {
         self.net.unclog_node(node);
         self.set_blocked(node, self.ensemble, false);
         self.set_blocked(self.ensemble, node, false);
     }
 
-    pub(super) fn set_blocked(&self, from: NodeId, to: NodeId, is_blocked: bool) {
-        match is_blocked {
-            true => self.net.clog_link(from, to),
-            false => self.net.unclog_link(from, to),
+    pub(super) fn set_blocked(&mut self, from: NodeId, to: NodeId, is_blocked: bool) {
+        if is_blocked {
+            self.blocked.insert((from, to));
+            self.net.clog_link(from, to);
+        } else {
+            self.blocked.remove(&(from, to));
+            self.net.unclog_link(from, to);
         }
     }
 

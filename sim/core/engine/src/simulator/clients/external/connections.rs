@@ -73,10 +73,7 @@ impl ClientContext<'_> {
         let node = self.servers.client_node(client);
         self.net.close(self.queue, self.now, link, node);
         self.remove_external_connection(id);
-        self.clients
-            .external_mut()
-            .outputs
-            .push(ExternalOutput::Broken(id));
+        self.clients.emit(id, Some(ExternalOutput::Broken(id)));
     }
 
     /// Drops a connection whose client's machine lost power. The server is not notified.
@@ -91,6 +88,17 @@ impl ClientContext<'_> {
     /// Adds an entry to the trace under this client.
     fn record_external(&mut self, client: usize, entry: &Entry<'_>) {
         self.observer().record(actor_of(client), entry);
+    }
+
+    /// Takes a frame from the client's end of a connection, which the server may have just closed.
+    pub(super) fn receive_frame(&mut self, id: ConnectionId, frame: ClientFrame) {
+        match self.clients.external_mut().connections.get_mut(&id) {
+            Some(connection) => {
+                connection.held.push_back(frame);
+                self.forward_held_frames(id);
+            }
+            None => self.lose_frame(id, frame),
+        }
     }
 
     /// Forwards the held frames that the connection's state allows.
@@ -253,7 +261,7 @@ impl ClientContext<'_> {
     }
 
     /// Closes a connection at the client's end.
-    pub(super) fn close_external(&mut self, id: ConnectionId) {
+    pub(in crate::simulator::clients) fn close_external(&mut self, id: ConnectionId) {
         let connection = self.clients.external_mut().connections.get(&id);
         if let Some((link, client)) = connection.map(|found| (found.link, found.client)) {
             let node = self.servers.client_node(client);
@@ -298,7 +306,7 @@ impl ClientContext<'_> {
 
     /// Records a request that never left the closed connection `id`. Only the history shows it, so
     /// it changes neither the trace nor the xids of later requests.
-    pub(super) fn lose_frame(&mut self, id: ConnectionId, frame: ClientFrame) {
+    fn lose_frame(&mut self, id: ConnectionId, frame: ClientFrame) {
         let sasl = self.clients.external_mut().sasl;
         let ClientFrame::Request { op: request, .. } = frame else {
             return;
@@ -491,7 +499,9 @@ impl Simulator {
             self.clients.external_mut().settings.link_us,
         );
         self.net.set_latency(node, link_us);
-        self.faults.add_client();
+        if !self.clients.are_raw() {
+            self.faults.add_client();
+        }
         match program {
             Some(program) => {
                 self.faults
@@ -518,7 +528,10 @@ impl Simulator {
                 connection.state = State::AwaitingConnect;
                 self.client_context()
                     .record_external(client, &Entry::ClientInput(&Input::Connected));
-                self.clients.on_program_connected(client, id);
+                match self.clients.are_raw() {
+                    true => self.clients.emit(id, None),
+                    false => self.clients.on_program_connected(client, id),
+                }
                 self.client_context().forward_held_frames(id);
             }
             Item::Refused | Item::Broken => {
@@ -529,7 +542,7 @@ impl Simulator {
                     true => ExternalOutput::Broken(id),
                     false => ExternalOutput::Closed(id),
                 };
-                self.clients.external_mut().outputs.push(output);
+                self.clients.emit(id, Some(output));
             }
             Item::ToClient(frame) => {
                 let input = Input::Frame(*frame);
@@ -539,10 +552,7 @@ impl Simulator {
                     unreachable!("the input is a frame");
                 };
                 let frame = self.record_server_frame(id, frame);
-                self.clients
-                    .external_mut()
-                    .outputs
-                    .push(ExternalOutput::Frame(id, frame));
+                self.deliver_frame(id, frame);
                 self.client_context().forward_held_frames(id);
             }
             item => unreachable!("a client should never receive {item:?}"),

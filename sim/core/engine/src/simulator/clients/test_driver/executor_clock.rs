@@ -73,7 +73,8 @@ impl Simulator {
                 .map(|driver| &driver.channel),
             step_counter: &self.clients.step_counter,
         };
-        let Some(at) = self.clients.executor.advance(limit, &view) else {
+        let executor = &mut self.clients.executor;
+        let Some(at) = view.step_counter.in_executor(|| executor.advance(limit, &view)) else {
             return false;
         };
         self.now = self.now.max(at);

@@ -14,6 +14,7 @@ use crate::spec::{Action, HostTarget, ProgramFault, Target};
 #[derive(Default)]
 pub(super) struct NodeFaults {
     kill: Option<String>,
+    pause: Option<String>,
     outbound: Option<String>,
     inbound: Option<String>,
 }
@@ -109,14 +110,22 @@ impl Simulator {
 
     /// Starts and ends the faults that follow the state of the nodes.
     pub(super) fn follow_nodes(&mut self) {
-        if self.clients.executor.nodes().is_none() {
+        let Some(paused) = self.clients.executor.nodes().map(|nodes| nodes.paused()) else {
             return;
-        }
+        };
         for index in 0..self.clients.programs().len() {
             let status = self.clients.node_status(index);
             let mut faults = std::mem::take(&mut self.clients.process(index).node_faults);
             if let Some(label) = faults.kill.take_if(|_| !status.is_killed) {
                 self.end_node_fault(label);
+            }
+            let is_paused = paused.contains(&executor_process(index));
+            if let Some(label) = faults.pause.take_if(|_| !is_paused) {
+                self.end_node_fault(label);
+            } else if is_paused && faults.pause.is_none() {
+                let programs = vec![self.clients.programs()[index].name().to_string()];
+                self.inject_for_test(Action::Program { programs, fault: ProgramFault::Pause }, None);
+                faults.pause = Some(self.clients.latest_test_label());
             }
             for (label, is_clogged, is_outbound) in [
                 (&mut faults.outbound, status.cannot_send, true),

@@ -55,6 +55,12 @@ impl Clients {
         }
     }
 
+    pub(in crate::simulator::clients) fn observe_handshake(&mut self, faults: &Faults, index: usize, timeout_ms: u32) {
+        if let Some(aimer) = self.aimer(faults) {
+            aimer.usage.observe_handshake(index, timeout_ms);
+        }
+    }
+
     /// Passes the run's opportunities for faults to a guided search.
     pub(crate) fn capture_process_opportunities(&mut self, recorder: &Recorder) {
         if let Some(aimer) = &mut self.test_processes.aiming.aimer {
@@ -105,13 +111,15 @@ impl Simulator {
     pub(super) fn aim_timed_process_fault(&mut self) {
         let (now_us, count) = (self.now.0, self.clients.programs().len());
         let has_traffic = (self.clients.executor.nodes()).is_some_and(|nodes| nodes.has_traffic());
-        let Some(aimer) = self
-            .clients
-            .aimer(&self.faults)
-            .filter(|aimer| count > 0 && aimer.due_us() <= now_us)
-        else {
+        if self.clients.aimer(&self.faults).is_none_or(|aimer| count == 0 || now_us < aimer.due_us()) {
+            return;
+        }
+        let readers = self.clients.iter().filter(|client| client.port.has_read_wall_clock());
+        let readers = Vec::from_iter(readers.filter_map(|client| client.test_process));
+        let Some(aimer) = self.clients.aimer(&self.faults) else {
             return;
         };
+        readers.into_iter().for_each(|index| aimer.usage.observe_wall_clock(index));
         // madsim does not tell which nodes have exchanged messages.
         for one in (0..count).filter(|_| has_traffic) {
             (0..one).for_each(|other| aimer.usage.observe_peers(one, other));
@@ -137,9 +145,7 @@ impl Simulator {
                 change: SessionChange::Connected { timeout_ms, .. },
                 ..
             } => {
-                if let Some(aimer) = self.clients.aimer(&self.faults) {
-                    aimer.usage.observe_handshake(index, *timeout_ms);
-                }
+                self.clients.observe_handshake(&self.faults, index, *timeout_ms);
                 None
             }
             _ => None,
@@ -180,7 +186,7 @@ impl Simulator {
 
     /// Calls `perform` for a step of `client`, and fires the faults before and after its site.
     /// Skips `perform` if a fault has crashed the client.
-    fn at_process_site(
+    pub(in crate::simulator::clients) fn at_process_site(
         &mut self,
         client: usize,
         site: Option<Site>,
@@ -268,12 +274,16 @@ impl Simulator {
             .all
             .iter()
             .zip(self.clients.programs());
-        let copies = processes.map(|(process, program)| CopyState {
+        let raw_server = |index: usize| {
+            let mut own = self.clients.iter().filter(|client| client.test_process == Some(index));
+            own.find_map(|client| client.external.as_ref()?.server)
+        };
+        let copies = processes.enumerate().map(|(index, (process, program))| CopyState {
             is_running: !process.clients.is_empty() && !process.is_paused,
             is_restarting: process.clients.is_empty() && !process.has_finished,
             will_fail: false,
             claims: self.clients.claims_of(self.now, program.name()),
-            server: (process.clients.iter()).find_map(|client| self.clients[*client].attached_to()),
+            server: (process.clients.iter()).find_map(|client| self.clients[*client].attached_to()).or_else(|| raw_server(index)),
         });
         let copies = copies.collect();
         let mut aimer = self.clients.test_processes.aiming.aimer.take()?;

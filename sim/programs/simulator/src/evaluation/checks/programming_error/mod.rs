@@ -118,7 +118,7 @@ pub(super) fn fatal_signal(status: i32) -> Option<&'static str> {
     )
 }
 
-/// Examines a program that printed `lines`, and ended at `end` with a nonzero `status`.
+/// Examines a program that printed `lines`, and ended at `end` with `status`.
 pub(super) fn find(status: i32, end: Time, lines: &[Line]) -> Option<ProgrammingError<'_>> {
     if STOPPED.contains(&status) {
         return None;

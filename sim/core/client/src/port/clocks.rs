@@ -1,0 +1,127 @@
+//! The client's clocks. A simulator sets them, and a driver of real sockets supplies a function.
+//!
+//! A real process can be suspended between any two instructions, so its driver may not have noticed
+//! yet that the session is in doubt. The port therefore compares the clock with the end of the
+//! session's *lease* whenever the program asks about the session or a lock.
+#![expect(clippy::disallowed_types, reason = "a simulated client derives the value from virtual time")]
+
+use super::{Inner, Port, SessionState};
+use crate::Client;
+use std::sync::Arc;
+use std::task::Waker;
+use std::time::{Duration, SystemTime};
+use zabsim_types::Time;
+
+/// The state that only a client with real sockets has.
+pub(super) struct RealTime {
+    now: fn() -> Time,
+    /// The time until which the servers cannot have expired the session.
+    lease_end: Time,
+    /// The task that performs the commands.
+    pub(super) driver: Waker,
+    /// Whether the driver records claims and the steps of recipes.
+    keeps_history: bool,
+}
+
+/// The difference between a simulated wall clock and virtual time.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct WallClock {
+    /// The difference at the time `since`, in microseconds.
+    offset_us: i64,
+    /// The drift in parts per million.
+    ppm: i32,
+    since: Time,
+}
+
+impl WallClock {
+    /// Moves the clock by this number of microseconds.
+    pub fn jump(&mut self, by_us: i64) {
+        self.offset_us += by_us;
+    }
+
+    /// Makes the clock drift by `ppm` parts per million from `now` on.
+    pub fn drift(&mut self, now: Time, ppm: i32) {
+        *self = WallClock { offset_us: self.offset_at(now), ppm, since: now };
+    }
+
+    fn offset_at(&self, now: Time) -> i64 {
+        self.offset_us + (i128::from(now.since(self.since)) * i128::from(self.ppm) / 1_000_000) as i64
+    }
+}
+
+impl Port {
+    /// Makes the client read the time from `now`. With `keeps_history`, its commands include claims
+    /// and the steps of recipes.
+    pub fn use_real_time(&self, now: fn() -> Time, keeps_history: bool) {
+        let (lease_end, driver) = (Time::ZERO, Waker::noop().clone());
+        self.lock().real = Some(RealTime { now, lease_end, driver, keeps_history });
+    }
+
+    /// Makes the next command wake `driver`. Needs [`Port::use_real_time`].
+    pub fn wake_for_commands(&self, driver: &Waker) {
+        if let Some(real) = &mut self.lock().real {
+            real.driver.clone_from(driver);
+        }
+    }
+
+    /// Sets the time from which the client no longer trusts its session. Needs
+    /// [`Port::use_real_time`].
+    pub fn renew_lease(&self, end: Time) {
+        if let Some(real) = &mut self.lock().real {
+            real.lease_end = end;
+        }
+    }
+
+    /// Whether the program has dropped its clients, and everything that they returned.
+    pub fn is_unused(&self) -> bool {
+        Arc::strong_count(&self.inner) == 1
+    }
+
+    /// Sets the wall clock of a simulated client.
+    pub fn set_wall_clock(&self, clock: WallClock) {
+        self.lock().wall_clock = clock;
+    }
+
+    /// Whether the program has called [`Client::system_time`].
+    pub fn has_read_wall_clock(&self) -> bool {
+        self.lock().has_read_wall_clock
+    }
+}
+
+impl Client {
+    /// Returns the time on the wall clock, which is comparable with a node's `mtime`. Unlike
+    /// [`Client::now`], it can jump and drift, and faults make it do so.
+    pub fn system_time(&self) -> SystemTime {
+        let mut port = self.port().lock();
+        if port.real.is_some() {
+            return SystemTime::now();
+        }
+        port.has_read_wall_clock = true;
+        let micros = port.now.0.saturating_add_signed(port.wall_clock.offset_at(port.now));
+        SystemTime::UNIX_EPOCH + Duration::from_micros(micros)
+    }
+}
+
+impl Inner {
+    pub(crate) fn current_time(&self) -> Time {
+        self.real.as_ref().map_or(self.now, |real| (real.now)())
+    }
+
+    /// Whether no checker reads the client's history.
+    pub(crate) fn is_in_production(&self) -> bool {
+        self.real.as_ref().is_some_and(|real| !real.keeps_history)
+    }
+
+    /// Whether the lease has ended, so that the driver is about to report a disconnection.
+    pub(super) fn has_lapsed(&self) -> bool {
+        self.real.as_ref().is_some_and(|real| (real.now)() >= real.lease_end)
+    }
+
+    /// Returns the session's state, in which a connection without a lease does not count.
+    pub(crate) fn trusted_state(&self) -> SessionState {
+        match self.state.is_connected() && self.has_lapsed() {
+            true => SessionState::Connecting,
+            false => self.state,
+        }
+    }
+}

@@ -1,0 +1,38 @@
+//! The clock and the random numbers of a real client.
+#![expect(clippy::disallowed_types, reason = "this client runs in real time")]
+
+use std::hash::{BuildHasher, RandomState};
+use std::sync::LazyLock;
+use std::time::{Duration, SystemTime};
+use zabsim_types::Time;
+
+/// Returns a monotonic reading that includes the time for which the machine was suspended.
+#[cfg(target_os = "linux")]
+fn uptime() -> Duration {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
+#[cfg(not(target_os = "linux"))]
+#[expect(clippy::disallowed_methods, reason = "this client runs in real time")]
+fn uptime() -> Duration {
+    static START: LazyLock<std::time::Instant> = LazyLock::new(std::time::Instant::now);
+    START.elapsed()
+}
+
+/// Returns the monotonic time, which starts at the Unix time of the first call.
+pub(crate) fn now() -> Time {
+    static START: LazyLock<(Duration, Duration)> =
+        LazyLock::new(|| (SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default(), uptime()));
+    let (unix_start, start) = *START;
+    Time(Time::micros(unix_start + uptime().saturating_sub(start)))
+}
+
+/// Returns a number that nobody can predict. The operating system seeds the hasher's key.
+pub(crate) fn random() -> u64 {
+    RandomState::new().hash_one(())
+}
+
+pub(crate) fn shuffle<T>(items: &mut [T]) {
+    items.sort_by_cached_key(|_| random());
+}
