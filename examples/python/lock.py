@@ -6,7 +6,7 @@ import threading
 import time
 
 from kazoo.client import KazooClient, KazooState
-from kazoo.exceptions import KazooException, NodeExistsError
+from kazoo.exceptions import ConnectionLoss, KazooException, NodeExistsError
 
 LOCK = "/lock"
 # Half of a session. kazoo's listener is not enough: after a pause of the process it pings and waits anew, when the session may be over.
@@ -22,7 +22,10 @@ def on_change(state):
 
 
 def is_ours(stat):
-    return stat is not None and stat.ephemeralOwner == client.client_id[0]
+    session = client.client_id  # None while the client is disconnected.
+    if session is None:
+        raise ConnectionLoss
+    return stat is not None and stat.ephemeralOwner == session[0]
 
 
 def acquire():

@@ -369,6 +369,7 @@ impl Programs {
             script: self.setup.0.parsed_script(),
             code: &|run| self.prepare(run),
             is_strict: self.strict != Some(false),
+            is_sequential: self.setup.0.is_sequential(),
             variables,
         };
         let warnings = Vec::from_iter(self.specs.iter().filter_map(short_restart_warning));

@@ -80,6 +80,11 @@ impl Setup {
         Setup(self.0.grace(what, grace))
     }
 
+    /// Runs one seed at a time, in order. Use it if the runs share state, such as a `static`.
+    pub fn sequential(self) -> Setup {
+        Setup(self.0.sequential())
+    }
+
     /// Fails a run in which no client claims `what` for the time `within`, although no fault is
     /// active and the test has not returned.
     pub fn held(self, what: &str, within: Duration) -> Setup {

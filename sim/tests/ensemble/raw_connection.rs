@@ -89,7 +89,9 @@ fn the_history_checks_cover_a_raw_connection() {
     assert_eq!(outcome.report.verdict, Verdict::Pass);
     let checks = &outcome.report.checks;
     assert!(checks.iter().any(|check| check.name == "agreement"));
-    let writes = checks.iter().find(|check| check.name == "linearizable-writes");
+    let writes = checks
+        .iter()
+        .find(|check| check.name == "linearizable-writes");
     assert!(writes.is_some_and(|check| check.examined > 0), "{checks:?}");
 }
 
@@ -104,7 +106,10 @@ fn a_raw_connection_shares_the_faults_of_its_process() {
                 connection.send(connect_frame(None, [0; 16]));
                 connection.next().await
             });
-            assert!(reply.await.is_err(), "a server has answered an isolated process");
+            assert!(
+                reply.await.is_err(),
+                "a server has answered an isolated process"
+            );
             Ok(())
         });
         sim.sleep(Duration::from_secs(3)).await;

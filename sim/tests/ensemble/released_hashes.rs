@@ -199,9 +199,10 @@ mod on_madsim {
         });
     }
 
+    /// These hashes are from 0.2.0, which follows the timers of a killed node, for its restart.
     #[test]
     fn nodes_and_their_network() {
-        let hashes = ["394aa0edaf4f18da", "3feea69a64f2911c", "30554166a34edaae"];
+        let hashes = ["8248627115cd3f49", "1f6f7543b3704ff8", "860d82df451441b6"];
         assert_hashes(ensemble(3), hashes, |sim| async move {
             let node = |last: u8| {
                 let address = [10, 0, 0, last].into();

@@ -11,10 +11,16 @@ fn standard() -> zabsim::Setup {
 }
 
 /// Runs two copies of `main`, which gets the number of its copy.
-fn two<F: Future<Output = Result> + 'static>(setup: zabsim::Setup, seeds: u64, main: fn(Client, usize) -> F) {
+fn two<F: Future<Output = Result> + 'static>(
+    setup: zabsim::Setup,
+    seeds: u64,
+    main: fn(Client, usize) -> F,
+) {
     setup.simulate(1..=seeds, move |sim| async move {
         for number in [1, 2] {
-            sim.process(format!("worker-{number}"), move |client| main(client, number));
+            sim.process(format!("worker-{number}"), move |client| {
+                main(client, number)
+            });
         }
         Ok(())
     });
@@ -25,9 +31,13 @@ fn disconnected(client: &Client) -> impl Future {
 }
 
 async fn take_both(client: Client, number: usize) -> Result {
-    let _first = Lock::new(&client, format!("/lock-{number}")).acquire().await?;
+    let _first = Lock::new(&client, format!("/lock-{number}"))
+        .acquire()
+        .await?;
     client.sleep(ms(1_000)).await;
-    let _second = Lock::new(&client, format!("/lock-{}", 3 - number)).acquire().await?;
+    let _second = Lock::new(&client, format!("/lock-{}", 3 - number))
+        .acquire()
+        .await?;
     Ok(())
 }
 
@@ -36,17 +46,29 @@ fn a_cycle_of_locks_fails_and_names_the_code() {
     let message = failure(|| two(ensemble(3), 1, take_both));
     assert_contains(
         &message,
-        &["deadlock", "worker-1 has waited for /lock-2", "which worker-1 has held", "in your code:", "accidents::take_both"],
+        &[
+            "deadlock",
+            "worker-1 has waited for /lock-2",
+            "which worker-1 has held",
+            "in your code:",
+            "accidents::take_both",
+        ],
     );
 }
 
 #[test]
 fn leaders_that_stand_by_for_each_other_pass() {
     two(ensemble(3), 1, |client, number| async move {
-        let own = Lock::new(&client, format!("/shard-{number}")).acquire().await?;
+        let own = Lock::new(&client, format!("/shard-{number}"))
+            .acquire()
+            .await?;
         let _claim = client.claim(&format!("shard {number}"));
         client.sleep(ms(1_000)).await;
-        select(own.lost(), Lock::new(&client, format!("/shard-{}", 3 - number)).acquire()).await;
+        select(
+            own.lost(),
+            Lock::new(&client, format!("/shard-{}", 3 - number)).acquire(),
+        )
+        .await;
         Ok(())
     });
 }
@@ -60,7 +82,14 @@ fn a_claim_behind_a_forgotten_lock_fails_without_faults() {
             std::future::pending().await
         })
     });
-    assert_contains(&message, &["no process holds \"ledger\"", "has waited for the lock /lock", "still exists"]);
+    assert_contains(
+        &message,
+        &[
+            "no process holds \"ledger\"",
+            "has waited for the lock /lock",
+            "still exists",
+        ],
+    );
 }
 
 #[test]
@@ -71,7 +100,13 @@ fn the_error_of_a_detached_task_counts() {
             std::future::pending().await
         })
     });
-    assert_contains(&message, &["NoNode", "in a detached task (sim/tests/processes/accidents.rs:"]);
+    assert_contains(
+        &message,
+        &[
+            "NoNode",
+            "in a detached task (sim/tests/processes/accidents.rs:",
+        ],
+    );
     two(ensemble(3), 1, |client, _| async move {
         let task = Sim::current().spawn(async move { client.delete("/missing", -1).await });
         assert!(task.await.is_err());
@@ -92,14 +127,27 @@ fn a_seed_that_does_not_reproduce_fails() {
             Ok(())
         })
     });
-    assert_contains(&message, &["does not reproduce", "reader requests exists /execution-0", "/execution-1", "HashMap", "select!"]);
+    assert_contains(
+        &message,
+        &[
+            "does not reproduce",
+            "reader requests exists /execution-0",
+            "/execution-1",
+            "HashMap",
+            "select!",
+        ],
+    );
 }
 
 #[test]
 fn a_wake_up_from_another_thread_fails() {
     let (wakers, received) = std::sync::mpsc::channel::<std::task::Waker>();
     let (done, awaited) = std::sync::mpsc::channel();
-    std::thread::spawn(move || received.iter().try_for_each(|waker| done.send(waker.wake())));
+    std::thread::spawn(move || {
+        received
+            .iter()
+            .try_for_each(|waker| done.send(waker.wake()))
+    });
     let awaited = std::sync::Arc::new(std::sync::Mutex::new(awaited));
     let message = failure(|| {
         zabsim::simulate([1], |_| {
@@ -170,17 +218,40 @@ fn a_crash_runs_no_destructor_before_the_verdict() {
 fn shared_and_counted_claims_limit_their_holders() {
     let test = |claim: fn(&Client, usize) -> zabsim::client::Claim| {
         zabsim::simulate([1], move |sim| async move {
-            let clients = [sim.connect().await, sim.connect().await, sim.connect().await];
-            let _claims = Vec::from_iter(clients.iter().enumerate().map(|(index, client)| claim(client, index)));
+            let clients = [
+                sim.connect().await,
+                sim.connect().await,
+                sim.connect().await,
+            ];
+            let _claims = Vec::from_iter(
+                clients
+                    .iter()
+                    .enumerate()
+                    .map(|(index, client)| claim(client, index)),
+            );
             sim.sleep(ms(1_000)).await;
             Ok(())
         })
     };
     test(|client, _| client.claim_shared("table"));
     test(|client, _| client.claim_one_of("pool", 3));
-    assert_contains(&failure(|| test(|client, _| client.claim_one_of("pool", 2))), &["\"pool\" has 3 holders", "allows 2"]);
-    let with_writer = || test(|client, index| if index == 0 { client.claim("table") } else { client.claim_shared("table") });
-    assert_contains(&failure(with_writer), &["\"table\" has 2 holders", "client 1 allows 1"]);
+    assert_contains(
+        &failure(|| test(|client, _| client.claim_one_of("pool", 2))),
+        &["\"pool\" has 3 holders", "allows 2"],
+    );
+    let with_writer = || {
+        test(|client, index| {
+            if index == 0 {
+                client.claim("table")
+            } else {
+                client.claim_shared("table")
+            }
+        })
+    };
+    assert_contains(
+        &failure(with_writer),
+        &["\"table\" has 2 holders", "c1 allows 1"],
+    );
 }
 
 /// Holds the first free permit until the connection breaks.
@@ -199,16 +270,23 @@ async fn keep_a_permit(client: Client, names: [&str; 3]) -> Result {
 
 #[test]
 fn the_names_of_permits_do_not_matter() {
-    two(standard(), 5, |client, _| keep_a_permit(client, ["/permit-1", "/permit-2", "/permit-3"]));
-    two(standard(), 5, |client, _| keep_a_permit(client, ["/red", "/green", "/blue"]));
+    two(standard(), 5, |client, _| {
+        keep_a_permit(client, ["/permit-1", "/permit-2", "/permit-3"])
+    });
+    two(standard(), 5, |client, _| {
+        keep_a_permit(client, ["/red", "/green", "/blue"])
+    });
 }
 
 #[test]
 fn the_wall_clock_agrees_with_the_servers_until_it_jumps() {
-    let script = "fault = [{ at = '2s', do = { client_clock_jump = ['app'], by = '1h' }, for = '9s' }]";
+    let script =
+        "fault = [{ at = '2s', do = { client_clock_jump = ['app'], by = '1h' }, for = '9s' }]";
     ensemble(3).script(script).simulate([1], |sim| async move {
         let app = sim.process("app", |client| async move {
-            let (_, stat) = client.create_stat("/job", "", CreateMode::Persistent).await?;
+            let (_, stat) = client
+                .create_stat("/job", "", CreateMode::Persistent)
+                .await?;
             let (wall, now) = (client.system_time(), client.now());
             let unix_ms = wall.duration_since(std::time::UNIX_EPOCH)?.as_millis() as i64;
             assert!((unix_ms - stat.mtime).abs() < 5_000, "{unix_ms} {stat:?}");
@@ -224,12 +302,29 @@ fn the_wall_clock_agrees_with_the_servers_until_it_jumps() {
 
 /// Works under a lease that expires on the wall clock, and reads that clock before each step.
 async fn lease_holder(client: Client, _: usize) -> Result {
-    let now_ms = || Ok::<_, zabsim::Error>(client.system_time().duration_since(std::time::UNIX_EPOCH)?.as_millis());
+    let now_ms = || {
+        Ok::<_, zabsim::Error>(
+            client
+                .system_time()
+                .duration_since(std::time::UNIX_EPOCH)?
+                .as_millis(),
+        )
+    };
     client.ensure_path("/lease").await?;
     loop {
         let (data, stat) = client.get_data("/lease").await?;
-        let (theirs, end) = (str::from_utf8(&data.unwrap_or_default())?.parse().unwrap_or(0), now_ms()? + 4_000);
-        if theirs < now_ms()? && client.set_data("/lease", end.to_string(), stat.version).await.is_ok() {
+        let (theirs, end) = (
+            str::from_utf8(&data.unwrap_or_default())?
+                .parse()
+                .unwrap_or(0),
+            now_ms()? + 4_000,
+        );
+        if theirs < now_ms()?
+            && client
+                .set_data("/lease", end.to_string(), stat.version)
+                .await
+                .is_ok()
+        {
             let mut claim = None;
             while now_ms()? + 100 < end {
                 claim.get_or_insert_with(|| client.claim("lease"));
@@ -243,7 +338,10 @@ async fn lease_holder(client: Client, _: usize) -> Result {
 #[test]
 fn random_faults_break_a_lease_on_the_wall_clock() {
     let setup = ensemble(3).faults("standard", ms(60_000));
-    assert_contains(&failure(|| two(setup, 50, lease_holder)), &["both hold \"lease\"", "clock"]);
+    assert_contains(
+        &failure(|| two(setup, 50, lease_holder)),
+        &["both hold \"lease\"", "clock"],
+    );
 }
 
 /// Forwards only the source of the client's error, as `anyhow` and `#[error(transparent)]` do.
@@ -271,9 +369,22 @@ async fn poll_root(client: Client, wrap: fn(ClientError) -> zabsim::Error) -> Re
 
 #[test]
 fn a_wrapped_connection_loss_is_transient_unless_its_type_is_lost() {
-    two(standard(), 3, |client, _| poll_root(client, |error| Transparent(error).into()));
-    let formatted = || two(standard(), 3, |client, _| poll_root(client, |error| error.to_string().into()));
-    assert_contains(&failure(formatted), &["keep the client's error as its source", "lost a request at", "poll_root"]);
+    two(standard(), 3, |client, _| {
+        poll_root(client, |error| Transparent(error).into())
+    });
+    let formatted = || {
+        two(standard(), 3, |client, _| {
+            poll_root(client, |error| error.to_string().into())
+        })
+    };
+    assert_contains(
+        &failure(formatted),
+        &[
+            "keep the client's error as its source",
+            "lost a request at",
+            "poll_root",
+        ],
+    );
 }
 
 #[test]
@@ -301,6 +412,22 @@ fn blocked() {
 fn a_poll_that_never_returns_ends_the_test() {
     assert_contains(
         &output_of("accidents::blocked", &[]),
-        &["accidents::blocked: seed 7: stuck", "has blocked its thread", "ZABSIM_SEED=7 cargo test accidents::blocked", "--include-ignored"],
+        &[
+            "accidents::blocked: seed 7: stuck",
+            "has blocked its thread",
+            "ZABSIM_SEED=7 cargo test accidents::blocked",
+            "--include-ignored",
+        ],
     );
+}
+
+#[test]
+fn seeds_that_share_state_pass_one_at_a_time() {
+    static OWNER: std::sync::atomic::AtomicU64 = std::sync::atomic::AtomicU64::new(0);
+    zabsim::simulate(1..=8, |sim| async move {
+        OWNER.store(sim.seed(), Relaxed);
+        sim.sleep(ms(30_000)).await;
+        assert_eq!(OWNER.load(Relaxed), sim.seed());
+        Ok(())
+    });
 }

@@ -28,7 +28,10 @@ fn a_test_that_tests_nothing_is_undecided() {
             Ok(())
         })
     };
-    assert_contains(&failure(spared), &["random faults cannot reach the client that claims \"office\""]);
+    assert_contains(
+        &failure(spared),
+        &["random faults cannot reach the client that claims \"office\""],
+    );
     let without_control = || {
         zabsim::simulate([1], |sim| async move {
             sim.process("app", |client| async move {
@@ -40,7 +43,10 @@ fn a_test_that_tests_nothing_is_undecided() {
             Ok(())
         })
     };
-    assert_contains(&failure(without_control), &["\"migration\" has no holder at the end"]);
+    assert_contains(
+        &failure(without_control),
+        &["\"migration\" has no holder at the end"],
+    );
     let script = "fault = [{ at = '20s', do = { crash = 'leader' }, label = 'late' }]";
     let idle = || {
         ensemble(3).script(script).simulate([1], |sim| async move {
@@ -51,7 +57,11 @@ fn a_test_that_tests_nothing_is_undecided() {
     };
     assert_contains(
         &failure(idle),
-        &["the scripted fault \"late\" never fired", "separates nothing", "history:unused has no completed call"],
+        &[
+            "the scripted fault \"late\" never fired",
+            "separates nothing",
+            "history:unused has no completed call",
+        ],
     );
 }
 

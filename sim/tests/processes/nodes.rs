@@ -138,27 +138,35 @@ fn a_node_that_madsim_pauses_loses_its_session() {
 #[test]
 fn a_power_loss_neither_drops_a_spawned_task_nor_closes_its_connection() {
     let script = "fault = [{ at = '4s', do = { crash = 'store', unsynced = 'lost' }, for = '2s' }]";
-    zabsim::ensemble(3).script(script).simulate([1], |sim| async move {
-        sim.process("store", |_| async {
-            let endpoint = madsim::net::Endpoint::bind("0.0.0.0:7000").await?;
-            loop {
-                let connection = endpoint.accept1().await?;
-                madsim::task::spawn(async move {
-                    _ = connection.0.send(Box::new(())).await;
-                    let _open = connection;
-                    std::future::pending::<()>().await
-                });
+    zabsim::ensemble(3)
+        .script(script)
+        .simulate([1], |sim| async move {
+            sim.process("store", |_| async {
+                let endpoint = madsim::net::Endpoint::bind("0.0.0.0:7000").await?;
+                loop {
+                    let connection = endpoint.accept1().await?;
+                    madsim::task::spawn(async move {
+                        _ = connection.0.send(Box::new(())).await;
+                        let _open = connection;
+                        std::future::pending::<()>().await
+                    });
+                }
+            });
+            for _ in ["before the crash", "after the restart"] {
+                sim.sleep(ms(2_000)).await;
+                let store = madsim::net::lookup_host("store:7000")
+                    .await?
+                    .next()
+                    .ok_or("no address")?;
+                let (_sender, mut receiver) = madsim::net::Endpoint::bind("0.0.0.0:0")
+                    .await?
+                    .connect1(store)
+                    .await?;
+                receiver.recv().await?;
+                assert!(sim.timeout(ms(8_000), receiver.recv()).await.is_err());
             }
+            Ok(())
         });
-        for _ in ["before the crash", "after the restart"] {
-            sim.sleep(ms(2_000)).await;
-            let store = madsim::net::lookup_host("store:7000").await?.next().ok_or("no address")?;
-            let (_sender, mut receiver) = madsim::net::Endpoint::bind("0.0.0.0:0").await?.connect1(store).await?;
-            receiver.recv().await?;
-            assert!(sim.timeout(ms(8_000), receiver.recv()).await.is_err());
-        }
-        Ok(())
-    });
 }
 
 #[test]

@@ -42,11 +42,11 @@ fn a_holder_that_ignores_its_connection_is_found() {
 }
 
 #[test]
-fn the_orphan_of_a_lost_reply_is_found() {
+fn an_orphaned_node_is_found() {
     let message = assert_found(Mistake::Orphan, "lost-holder", 3);
     assert_contains(
         &message,
-        &["has retried \"create /lock\"", "after create /lock"],
+        &["has retried \"create /lock\"", "/lock still exists"],
     );
 }
 

@@ -32,8 +32,14 @@ pub(crate) fn strip_root(root: &str, frame: &mut ServerFrame) {
     let strip = |path: &mut ZPath| *path = below(root, path).unwrap_or(path).into();
     match frame {
         // The server compares this request's prefix as text.
-        ServerFrame::Reply { result: Ok(Reply::Ephemerals { paths }), .. } => {
-            *paths = paths.iter().filter_map(|path| Some(below(root, path)?.into())).collect();
+        ServerFrame::Reply {
+            result: Ok(Reply::Ephemerals { paths }),
+            ..
+        } => {
+            *paths = paths
+                .iter()
+                .filter_map(|path| Some(below(root, path)?.into()))
+                .collect();
         }
         ServerFrame::Reply {
             result: Ok(reply), ..

@@ -22,8 +22,12 @@ fn uptime() -> Duration {
 
 /// Returns the monotonic time, which starts at the Unix time of the first call.
 pub(crate) fn now() -> Time {
-    static START: LazyLock<(Duration, Duration)> =
-        LazyLock::new(|| (SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default(), uptime()));
+    static START: LazyLock<(Duration, Duration)> = LazyLock::new(|| {
+        (
+            SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default(),
+            uptime(),
+        )
+    });
     let (unix_start, start) = *START;
     Time(Time::micros(unix_start + uptime().saturating_sub(start)))
 }

@@ -66,17 +66,26 @@ impl Connector {
     /// Sets the session timeout to request. The default is 10 s. Servers limit it to between 2 and
     /// 20 of their ticks.
     pub fn session_timeout(self, session_timeout: Duration) -> Connector {
-        Connector { session_timeout, ..self }
+        Connector {
+            session_timeout,
+            ..self
+        }
     }
 
     /// Sets how long [`connect`](Self::connect) tries to open the first session. The default is 30 s.
     pub fn connect_timeout(self, connect_timeout: Duration) -> Connector {
-        Connector { connect_timeout, ..self }
+        Connector {
+            connect_timeout,
+            ..self
+        }
     }
 
     /// Sets the size in bytes above which a reply breaks the connection. The default is 16 MiB.
     pub fn reply_bytes_max(self, reply_bytes_max: usize) -> Connector {
-        Connector { reply_bytes_max, ..self }
+        Connector {
+            reply_bytes_max,
+            ..self
+        }
     }
 
     /// Adds credentials of the `digest` scheme. They are sent in clear text, unless you use TLS.
@@ -87,13 +96,19 @@ impl Connector {
 
     /// Logs in with SASL DIGEST-MD5 on every connection. Kerberos is not supported.
     pub fn sasl(self, user: &str, password: &str) -> Connector {
-        Connector { account: Some((user.into(), password.into())), ..self }
+        Connector {
+            account: Some((user.into(), password.into())),
+            ..self
+        }
     }
 
     /// Uses TLS. A server's certificate must list its name in the connection string.
     #[cfg(feature = "tls")]
     pub fn tls(self, config: Arc<crate::rustls::ClientConfig>) -> Connector {
-        Connector { tls: Some(config.into()), ..self }
+        Connector {
+            tls: Some(config.into()),
+            ..self
+        }
     }
 
     /// Like the function [`connect`], with these settings.
@@ -118,22 +133,39 @@ impl Connector {
             Ok(Either::Second(result)) => result.map(|()| client.clone()),
             Err(_) => Err(ConnectError::Unreachable {
                 waited: self.connect_timeout,
-                last_problem: last_problem.lock().ok().and_then(|mut problem| problem.take()),
+                last_problem: last_problem
+                    .lock()
+                    .ok()
+                    .and_then(|mut problem| problem.take()),
             }),
         }
     }
 
     /// Starts a client without a session, whose history goes to `observer`.
     #[doc(hidden)]
-    pub fn observed(&self, servers: &str, clock: fn() -> Time, observer: Box<dyn Observer>) -> Result<Port, ConnectError> {
+    pub fn observed(
+        &self,
+        servers: &str,
+        clock: fn() -> Time,
+        observer: Box<dyn Observer>,
+    ) -> Result<Port, ConnectError> {
         Ok(self.start(servers, clock, Some(observer))?.0)
     }
 
-    fn start(&self, servers: &str, clock: fn() -> Time, observer: Option<Box<dyn Observer>>) -> Result<(Port, LastProblem), ConnectError> {
-        let (hosts, root) = address::parse(servers).map_err(|part| ConnectError::InvalidAddress(part.into()))?;
+    fn start(
+        &self,
+        servers: &str,
+        clock: fn() -> Time,
+        observer: Option<Box<dyn Observer>>,
+    ) -> Result<(Port, LastProblem), ConnectError> {
+        let (hosts, root) =
+            address::parse(servers).map_err(|part| ConnectError::InvalidAddress(part.into()))?;
         let mut order = Vec::from_iter((1..=hosts.len() as u8).map(ServerId));
         clock::shuffle(&mut order);
-        let (guid_seed, timeout_ms) = (clock::random(), self.session_timeout.as_millis().clamp(1, i32::MAX as u128) as u32);
+        let (guid_seed, timeout_ms) = (
+            clock::random(),
+            self.session_timeout.as_millis().clamp(1, i32::MAX as u128) as u32,
+        );
         let config = Config {
             servers: order.repeat(ATTEMPTS_MIN.div_ceil(order.len())),
             timeout_ms,
@@ -144,7 +176,9 @@ impl Connector {
         };
         // The client must be able to try each server before its session expires.
         let delay_us_max = u64::from(timeout_ms) * 1_000 / (2 * config.servers.len() as u64);
-        let mut session = Session::new(config).with_frame_bytes_max(self.reply_bytes_max).with_backoff(delay_us_max.min(RECONNECT_US_MAX));
+        let mut session = Session::new(config)
+            .with_frame_bytes_max(self.reply_bytes_max)
+            .with_backoff(delay_us_max.min(RECONNECT_US_MAX));
         session.abandon_after_lost_close();
         if let Some((user, _)) = &self.account {
             session.add_credentials(SASL_SCHEME.into(), user.as_str().into());
@@ -154,7 +188,11 @@ impl Connector {
         }
         let (port, last_problem) = (Port::new(guid_seed), LastProblem::default());
         port.use_real_time(clock, observer.is_some());
-        let settings = Settings { root, account: self.account.clone(), reply_bytes_max: self.reply_bytes_max };
+        let settings = Settings {
+            root,
+            account: self.account.clone(),
+            reply_bytes_max: self.reply_bytes_max,
+        };
         tokio::spawn(Driver::new(Parts {
             port: port.clone(),
             session,

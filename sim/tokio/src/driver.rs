@@ -94,8 +94,15 @@ impl Driver {
     /// Returns the end of the lease, or `None` without a connection. A sixth of the timeout is left
     /// for the program to react, and for the difference between the clocks.
     fn lease_end(&self) -> Option<Time> {
-        let link = self.link.as_ref().filter(|_| self.parts.session.attached_to().is_some())?;
-        Some(link.protocol.confirmed_at.plus(u64::from(self.parts.session.timeout_ms()) * 1_000 * 5 / 6))
+        let link = self
+            .link
+            .as_ref()
+            .filter(|_| self.parts.session.attached_to().is_some())?;
+        Some(
+            link.protocol
+                .confirmed_at
+                .plus(u64::from(self.parts.session.timeout_ms()) * 1_000 * 5 / 6),
+        )
     }
 
     fn fire_timers(&mut self) {
@@ -123,7 +130,11 @@ impl Driver {
                 if self.open_requests <= REQUESTS_MAX {
                     return self.step(Input::Submit { call, op });
                 }
-                let outcome = Outcome::Lost { error: ErrorCode::ConnectionLoss, sent: false, xid: None };
+                let outcome = Outcome::Lost {
+                    error: ErrorCode::ConnectionLoss,
+                    sent: false,
+                    xid: None,
+                };
                 self.apply(self.parts.session.id(), Effect::Complete { call, outcome });
             }
             Command::Open => self.step(Input::Open),
@@ -159,11 +170,19 @@ impl Driver {
     }
 
     fn renew_lease(&self) {
-        self.lease_end().inspect(|end| self.parts.port.renew_lease(*end));
+        self.lease_end()
+            .inspect(|end| self.parts.port.renew_lease(*end));
     }
 
     fn apply(&mut self, session: SessionId, effect: Effect) {
-        let Parts { port, hosts, tls, settings, observer, .. } = &mut self.parts;
+        let Parts {
+            port,
+            hosts,
+            tls,
+            settings,
+            observer,
+            ..
+        } = &mut self.parts;
         if let Some(observer) = observer {
             observer.effect(session, &effect);
         }
@@ -171,7 +190,11 @@ impl Driver {
             Effect::Connect { server } => {
                 let host = hosts[usize::from(server.0.saturating_sub(1)) % hosts.len()].clone();
                 debug!(server = %host, "connecting");
-                self.link = Some(Link::open(host, Option::clone(tls), Protocol::new(server, settings.clone())));
+                self.link = Some(Link::open(
+                    host,
+                    Option::clone(tls),
+                    Protocol::new(server, settings.clone()),
+                ));
             }
             Effect::Disconnect => self.link = None,
             Effect::Send(frame) => {
@@ -196,7 +219,9 @@ impl Driver {
 
     fn log_change(&self, session: SessionId, change: &SessionChange) {
         match (change, &self.link) {
-            (SessionChange::Connected { timeout_ms, .. }, Some(link)) => info!(%session, server = %link.host, timeout_ms, "connected"),
+            (SessionChange::Connected { timeout_ms, .. }, Some(link)) => {
+                info!(%session, server = %link.host, timeout_ms, "connected")
+            }
             (SessionChange::Disconnected, _) => warn!(%session, "disconnected"),
             (SessionChange::Expired, _) => warn!(%session, "the session has expired"),
             (SessionChange::AuthFailed, _) => warn!(%session, "a server rejected the credentials"),
@@ -215,12 +240,21 @@ impl Driver {
 
     /// Sets the runtime's timer to the earliest deadline, unless it will already fire by then.
     fn poll_alarm(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        let deadlines = [self.session_timer, self.lease_end(), self.sleeps.first().map(|(end, _)| *end)];
-        let due = deadlines.into_iter().flatten().fold(self.now.plus(IDLE_US_MAX), Time::min);
+        let deadlines = [
+            self.session_timer,
+            self.lease_end(),
+            self.sleeps.first().map(|(end, _)| *end),
+        ];
+        let due = deadlines
+            .into_iter()
+            .flatten()
+            .fold(self.now.plus(IDLE_US_MAX), Time::min);
         let (alarm, set_for) = &mut self.alarm;
         if due < *set_for || alarm.is_elapsed() {
             *set_for = due;
-            alarm.as_mut().reset(tokio::time::Instant::now() + Duration::from_micros(due.since(self.now)));
+            alarm
+                .as_mut()
+                .reset(tokio::time::Instant::now() + Duration::from_micros(due.since(self.now)));
         }
         alarm.as_mut().poll(cx)
     }
@@ -239,7 +273,10 @@ impl Future for Driver {
         let mut commands = std::mem::take(&mut this.commands);
         this.parts.port.take_commands(&mut commands);
         if is_unused && !std::mem::replace(&mut this.is_closing, true) {
-            commands.push(Command::Submit { call: FINAL_CLOSE, op: Op::CloseSession });
+            commands.push(Command::Submit {
+                call: FINAL_CLOSE,
+                op: Op::CloseSession,
+            });
         }
         commands.drain(..).for_each(|command| this.perform(command));
         this.commands = commands;

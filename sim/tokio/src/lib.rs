@@ -38,9 +38,9 @@ pub use zabsim_client::{Error, Result, recipes};
 /// The asynchronous client that [`connect`] returns.
 pub mod client {
     pub use zabsim_client::{
-        Call, Claim, Client, ClientError, Either, IntoPath, Loss, Multi, MultiRead, Notice, Notices, Outcome,
-        Reconfig, SessionState, Sleep, UntilState, Watch, WatchStream, Watched, join, join_all,
-        select, select_all,
+        Call, Claim, Client, ClientError, Either, IntoPath, Loss, Multi, MultiRead, Notice,
+        Notices, Outcome, Reconfig, SessionState, Sleep, UntilState, Watch, WatchStream, Watched,
+        join, join_all, select, select_all,
     };
 }
 

@@ -37,11 +37,20 @@ impl Link {
     /// Starts to connect. The session decides when the attempt has taken too long.
     pub(crate) fn open(host: Host, tls: Option<Tls>, protocol: Protocol) -> Link {
         let socket = Socket::Connecting(Box::pin(dial(host.clone(), tls)));
-        Link { host, protocol, socket }
+        Link {
+            host,
+            protocol,
+            socket,
+        }
     }
 
     /// Returns the session's next input. After an error, the link is unusable.
-    pub(crate) fn poll_input(&mut self, cx: &mut Context<'_>, now: Time, buffer: &mut [u8]) -> Poll<io::Result<Input>> {
+    pub(crate) fn poll_input(
+        &mut self,
+        cx: &mut Context<'_>,
+        now: Time,
+        buffer: &mut [u8],
+    ) -> Poll<io::Result<Input>> {
         let stream = match &mut self.socket {
             Socket::Connecting(attempt) => {
                 self.socket = Socket::Open(ready!(attempt.as_mut().poll(cx))?);
@@ -54,12 +63,18 @@ impl Link {
                 return Poll::Ready(Ok(Input::Frame(frame)));
             }
             let mut bytes = ReadBuf::new(buffer);
-            if Pin::new(&mut *stream).poll_read(cx, &mut bytes)?.is_pending() {
+            if Pin::new(&mut *stream)
+                .poll_read(cx, &mut bytes)?
+                .is_pending()
+            {
                 ready!(write(cx, &mut **stream, self.protocol.wire.output()))?;
                 return Poll::Pending;
             }
             if bytes.filled().is_empty() {
-                let error = io::Error::new(io::ErrorKind::UnexpectedEof, "the server closed the connection");
+                let error = io::Error::new(
+                    io::ErrorKind::UnexpectedEof,
+                    "the server closed the connection",
+                );
                 return Poll::Ready(Err(error));
             }
             self.protocol.wire.receive(bytes.filled());
@@ -67,7 +82,11 @@ impl Link {
     }
 }
 
-fn write(cx: &mut Context<'_>, stream: &mut dyn Stream, output: &mut Vec<u8>) -> Poll<io::Result<()>> {
+fn write(
+    cx: &mut Context<'_>,
+    stream: &mut dyn Stream,
+    output: &mut Vec<u8>,
+) -> Poll<io::Result<()>> {
     while !output.is_empty() {
         match ready!(Pin::new(&mut *stream).poll_write(cx, output))? {
             0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),

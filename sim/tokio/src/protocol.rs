@@ -13,7 +13,10 @@ use crate::{chroot, clock};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
-use zabsim_types::{ClientFrame, ErrorCode, Op, OpResult, Reply, ServerFrame, ServerId, SyncMode, Time, Xid, ZPath, Zxid};
+use zabsim_types::{
+    ClientFrame, ErrorCode, Op, OpResult, Reply, ServerFrame, ServerId, SyncMode, Time, Xid, ZPath,
+    Zxid,
+};
 use zabsim_wire::{ClientConnection, sasl};
 
 /// The scheme of the credentials that stand for a SASL login.
@@ -85,8 +88,16 @@ impl Protocol {
     fn may_send(&self, frame: &ClientFrame) -> bool {
         match self.pending.front() {
             None => true,
-            Some((_, Expected::Credentials | Expected::Challenge | Expected::Confirmation(_))) => false,
-            Some(_) => !matches!(frame, ClientFrame::Request { op: Op::AddAuth { .. }, .. }),
+            Some((_, Expected::Credentials | Expected::Challenge | Expected::Confirmation(_))) => {
+                false
+            }
+            Some(_) => !matches!(
+                frame,
+                ClientFrame::Request {
+                    op: Op::AddAuth { .. },
+                    ..
+                }
+            ),
         }
     }
 
@@ -101,13 +112,21 @@ impl Protocol {
         if let ClientFrame::Request { op, .. } = &mut frame {
             let alone = |op| Op::Multi { ops: vec![op] };
             match op {
-                Op::AddAuth { scheme, .. } if &**scheme == SASL_SCHEME && self.settings.account.is_some() => {
+                Op::AddAuth { scheme, .. }
+                    if &**scheme == SASL_SCHEME && self.settings.account.is_some() =>
+                {
                     (*op, expected) = (sasl::token_request(&[]), Expected::Challenge);
                 }
                 Op::AddAuth { .. } => expected = Expected::Credentials,
-                Op::Sync { path, mode: SyncMode::Quorum } => {
+                Op::Sync {
+                    path,
+                    mode: SyncMode::Quorum,
+                } => {
                     expected = Expected::Barrier(path.clone());
-                    *op = alone(Op::Check { path: "/".into(), version: -1 });
+                    *op = alone(Op::Check {
+                        path: "/".into(),
+                        version: -1,
+                    });
                 }
                 Op::Check { .. } => (*op, expected) = (alone(op.clone()), Expected::Check),
                 _ => {}
@@ -118,7 +137,9 @@ impl Protocol {
 
     fn write(&mut self, now: Time, frame: &ClientFrame, expected: Expected) {
         match (self.wire.send(frame), frame) {
-            (Err(_), ClientFrame::Request { xid, .. }) => self.pending.push_back((now, Expected::Rejection(*xid))),
+            (Err(_), ClientFrame::Request { xid, .. }) => {
+                self.pending.push_back((now, Expected::Rejection(*xid)))
+            }
             (_, ClientFrame::Ping) => self.pings.push_back(now),
             _ => self.pending.push_back((now, expected)),
         }
@@ -127,11 +148,15 @@ impl Protocol {
     /// Returns the session's next frame, or `None` until more bytes arrive.
     pub(crate) fn next_frame(&mut self, now: Time) -> io::Result<Option<ServerFrame>> {
         loop {
-            let rejection = self.pending.pop_front_if(|(_, expected)| matches!(expected, Expected::Rejection(_)));
+            let rejection = self
+                .pending
+                .pop_front_if(|(_, expected)| matches!(expected, Expected::Rejection(_)));
             let frame = match rejection {
-                Some((_, Expected::Rejection(xid))) => {
-                    Some(ServerFrame::Reply { xid, zxid: Zxid::ZERO, result: Err(ErrorCode::BadArguments) })
-                }
+                Some((_, Expected::Rejection(xid))) => Some(ServerFrame::Reply {
+                    xid,
+                    zxid: Zxid::ZERO,
+                    result: Err(ErrorCode::BadArguments),
+                }),
                 _ => match self.wire.poll_frame().map_err(io::Error::other)? {
                     Some(frame) => self.interpret(now, frame)?,
                     None => return Ok(None),
@@ -158,24 +183,32 @@ impl Protocol {
             ServerFrame::Pong { .. } => self.pings.pop_front().map(|at| (at, Expected::Unchanged)),
             _ => self.pending.pop_front(),
         };
-        let (sent_at, expected) = answered.ok_or_else(|| io::Error::other("a reply has no request"))?;
+        let (sent_at, expected) =
+            answered.ok_or_else(|| io::Error::other("a reply has no request"))?;
         self.confirmed_at = self.confirmed_at.max(sent_at);
         let ServerFrame::Reply { xid, zxid, result } = frame else {
             return Ok((!matches!(expected, Expected::PartOfWatches)).then_some(frame));
         };
         let result = match (expected, result) {
             (Expected::Barrier(path), Ok(_)) => Ok(Reply::Synced { path }),
-            (Expected::Check, Ok(Reply::MultiFailed { errors })) => Err(errors.first().copied().unwrap_or(ErrorCode::BadArguments)),
+            (Expected::Check, Ok(Reply::MultiFailed { errors })) => {
+                Err(errors.first().copied().unwrap_or(ErrorCode::BadArguments))
+            }
             (Expected::Check, Ok(_)) => Ok(Reply::Checked),
             (Expected::Challenge, result) => match self.respond(&result) {
                 Some((token, confirmation)) => {
-                    let request = ClientFrame::Request { xid, op: sasl::token_request(&token) };
+                    let request = ClientFrame::Request {
+                        xid,
+                        op: sasl::token_request(&token),
+                    };
                     self.write(now, &request, Expected::Confirmation(confirmation));
                     return Ok(None);
                 }
                 None => Err(ErrorCode::AuthFailed),
             },
-            (Expected::Confirmation(wanted), result) if token_of(&result) == Some(&wanted) => Ok(Reply::AuthAdded),
+            (Expected::Confirmation(wanted), result) if token_of(&result) == Some(&wanted) => {
+                Ok(Reply::AuthAdded)
+            }
             (Expected::Confirmation(_), _) => Err(ErrorCode::AuthFailed),
             (_, result) => result,
         };
@@ -199,21 +232,46 @@ fn token_of(result: &OpResult) -> Option<&[u8]> {
 
 /// If `frame` registers too many watches, moves some of them to a frame that must precede it.
 fn split_watches(frame: &mut ClientFrame) -> Option<ClientFrame> {
-    let ClientFrame::SetWatches { relative, data, exists, child, persistent, recursive } = frame else {
+    let ClientFrame::SetWatches {
+        relative,
+        data,
+        exists,
+        child,
+        persistent,
+        recursive,
+    } = frame
+    else {
         return None;
     };
-    let (lists, size) = ([data, exists, child, persistent, recursive], |path: &ZPath| 4 + path.len());
-    if lists.iter().flat_map(|list| list.iter().map(size)).sum::<usize>() <= WATCH_BYTES_MAX {
+    let (lists, size) = (
+        [data, exists, child, persistent, recursive],
+        |path: &ZPath| 4 + path.len(),
+    );
+    if lists
+        .iter()
+        .flat_map(|list| list.iter().map(size))
+        .sum::<usize>()
+        <= WATCH_BYTES_MAX
+    {
         return None;
     }
     let mut bytes = 0;
     let [data, exists, child, persistent, recursive] = lists.map(|list| {
         let mut taken = Vec::new();
-        while bytes < WATCH_BYTES_MAX && let Some(path) = list.pop() {
+        while bytes < WATCH_BYTES_MAX
+            && let Some(path) = list.pop()
+        {
             bytes += size(&path);
             taken.push(path);
         }
         taken
     });
-    Some(ClientFrame::SetWatches { relative: *relative, data, exists, child, persistent, recursive })
+    Some(ClientFrame::SetWatches {
+        relative: *relative,
+        data,
+        exists,
+        child,
+        persistent,
+        recursive,
+    })
 }

@@ -30,25 +30,52 @@ fn rejected(code: ErrorCode) -> Option<ClientError> {
 
 async fn requests(servers: &str) -> Result {
     let (whole, rooted) = (connect(servers).await?, format!("{servers}/app"));
-    assert_eq!(connect(&rooted).await.err(), Some(ConnectError::MissingChroot));
+    assert_eq!(
+        connect(&rooted).await.err(),
+        Some(ConnectError::MissingChroot)
+    );
     whole.ensure_path("/app").await?;
     let client = connect(&rooted).await?;
     client.sync("/", SyncMode::Quorum).await?;
-    assert_eq!(&*client.create("/mine", "", CreateMode::Ephemeral).await?, "/mine");
-    assert_eq!(client.create("le", "", CreateMode::Ephemeral).await.err(), rejected(ErrorCode::BadArguments));
-    let check = Op::Check { path: "/mine".into(), version: 7 };
-    let nested = Op::Multi { ops: vec![Op::WhoAmI] };
-    let outcomes = format!("{:?}", join_all([client.submit(check), client.submit(nested)]).await);
-    assert!(outcomes.contains("BadVersion") && outcomes.contains("BadArguments"), "{outcomes}");
+    assert_eq!(
+        &*client.create("/mine", "", CreateMode::Ephemeral).await?,
+        "/mine"
+    );
+    assert_eq!(
+        client.create("le", "", CreateMode::Ephemeral).await.err(),
+        rejected(ErrorCode::BadArguments)
+    );
+    let check = Op::Check {
+        path: "/mine".into(),
+        version: 7,
+    };
+    let nested = Op::Multi {
+        ops: vec![Op::WhoAmI],
+    };
+    let outcomes = format!(
+        "{:?}",
+        join_all([client.submit(check), client.submit(nested)]).await
+    );
+    assert!(
+        outcomes.contains("BadVersion") && outcomes.contains("BadArguments"),
+        "{outcomes}"
+    );
 
     // These watches exceed the server's limit for one request.
     let paths = Vec::from_iter((0..3_000).map(|number| format!("/{number:0400}")));
     let watches = join_all(paths.iter().map(|path| client.exists_watch(path))).await;
-    let (session, mut watches) = (client.session(), watches.into_iter().collect::<std::result::Result<Vec<_>, _>>()?);
+    let (session, mut watches) = (
+        client.session(),
+        watches
+            .into_iter()
+            .collect::<std::result::Result<Vec<_>, _>>()?,
+    );
     client.move_to(None);
     client.sync("/", SyncMode::Leader).await?;
     for index in [2_999, 0] {
-        whole.create(format!("/app{}", paths[index]), "", CreateMode::Persistent).await?;
+        whole
+            .create(format!("/app{}", paths[index]), "", CreateMode::Persistent)
+            .await?;
         let fired = watches.swap_remove(index).1.await;
         assert!(matches!(fired, Watched::Fired { event, .. } if *event.path == paths[index]));
     }
@@ -62,11 +89,24 @@ async fn requests(servers: &str) -> Result {
 
 async fn logins(servers: &str) -> Result {
     let anonymous = connect(servers).await?;
-    for (path, connector) in [("/digest", Connector::new().digest("app", "secret")), ("/sasl", Connector::new().sasl("app", "secret"))] {
+    for (path, connector) in [
+        ("/digest", Connector::new().digest("app", "secret")),
+        ("/sasl", Connector::new().sasl("app", "secret")),
+    ] {
         let client = connector.connect(servers).await?;
-        client.create_acl(path, "x", CreateMode::Persistent, Acl::one(Perms::ALL, "auth", "")).await?;
+        client
+            .create_acl(
+                path,
+                "x",
+                CreateMode::Persistent,
+                Acl::one(Perms::ALL, "auth", ""),
+            )
+            .await?;
         anonymous.sync("/", SyncMode::Quorum).await?;
-        assert_eq!(anonymous.get_data(path).await.err(), rejected(ErrorCode::NoAuth));
+        assert_eq!(
+            anonymous.get_data(path).await.err(),
+            rejected(ErrorCode::NoAuth)
+        );
         client.move_to(None);
         client.get_data(path).await?;
         client.close().await?;
@@ -74,28 +114,51 @@ async fn logins(servers: &str) -> Result {
         client.get_data(path).await?;
     }
     let wrong = Connector::new().sasl("app", "wrong").connect(servers).await;
-    assert_eq!(wrong.err(), Some(ConnectError::Rejected(ClientError::AuthFailed)));
+    assert_eq!(
+        wrong.err(),
+        Some(ConnectError::Rejected(ClientError::AuthFailed))
+    );
     Ok(())
 }
 
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum algorithms, but needs no CMake"
+)]
 async fn tls(servers: &str, authority: &str) -> Result {
     let connector = |roots| {
-        let config = rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
-        Connector::new().connect_timeout(5 * SECOND).tls(Arc::new(config)).sasl("app", "secret")
+        let config = rustls::ClientConfig::builder()
+            .with_root_certificates(roots)
+            .with_no_client_auth();
+        Connector::new()
+            .connect_timeout(5 * SECOND)
+            .tls(Arc::new(config))
+            .sasl("app", "secret")
     };
     let mut roots = rustls::RootCertStore::empty();
-    let untrusted = connector(roots.clone()).connect_timeout(SECOND).connect(servers).await;
+    let untrusted = connector(roots.clone())
+        .connect_timeout(SECOND)
+        .connect(servers)
+        .await;
     assert!(untrusted.is_err_and(|error| error.to_string().contains("UnknownIssuer")));
     roots.add(CertificateDer::from_pem_file(authority)?)?;
     let client = connector(roots).connect(servers).await?;
-    client.create("/large", vec![7; 900_000], CreateMode::Ephemeral).await?;
-    assert_eq!(client.get_data("/large").await?.0.map(|data| data.len()), Some(900_000));
+    client
+        .create("/large", vec![7; 900_000], CreateMode::Ephemeral)
+        .await?;
+    assert_eq!(
+        client.get_data("/large").await?.0.map(|data| data.len()),
+        Some(900_000)
+    );
     Ok(client.close().await?)
 }
 
 /// Blocks the runtime for longer than the session lasts, so that the client's task cannot run.
 async fn suspended(servers: &str) -> Result {
-    let client = Connector::new().session_timeout(SECOND).connect(servers).await?;
+    let client = Connector::new()
+        .session_timeout(SECOND)
+        .connect(servers)
+        .await?;
     let guard = Lock::new(&client, "/suspended").acquire().await?;
     client.sleep(2 * SECOND).await;
     assert!(guard.is_certain());
@@ -106,7 +169,9 @@ async fn suspended(servers: &str) -> Result {
 
 /// Uses a recipe forever, and opens a new session after each expiry.
 async fn keep_using(recipe: &str, servers: &str, name: &str) -> Result {
-    let connector = Connector::new().session_timeout(5 * SECOND).connect_timeout(600 * SECOND);
+    let connector = Connector::new()
+        .session_timeout(5 * SECOND)
+        .connect_timeout(600 * SECOND);
     let client = connector.connect(servers).await?;
     loop {
         match use_once(&client, recipe, name).await {
@@ -118,7 +183,11 @@ async fn keep_using(recipe: &str, servers: &str, name: &str) -> Result {
     }
 }
 
-async fn use_once(client: &Client, recipe: &str, name: &str) -> std::result::Result<(), ClientError> {
+async fn use_once(
+    client: &Client,
+    recipe: &str,
+    name: &str,
+) -> std::result::Result<(), ClientError> {
     match recipe {
         "lock" => {
             let guard = Lock::new(client, "/lock").acquire().await?;
@@ -141,7 +210,10 @@ async fn use_once(client: &Client, recipe: &str, name: &str) -> std::result::Res
             let item = queue.take().await?.data.unwrap_or_default();
             // If an item is delivered twice, this fails for its second taker.
             let marker = format!("/taken-{}", String::from_utf8_lossy(&item));
-            client.create(marker, name, CreateMode::Persistent).await.map(drop)
+            client
+                .create(marker, name, CreateMode::Persistent)
+                .await
+                .map(drop)
         }
     }
 }

@@ -6,7 +6,10 @@ use std::time::Duration;
 use zabsim_tokio::{ConnectError, Connector};
 
 fn connect(servers: &str) -> Option<ConnectError> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .unwrap();
     let connector = Connector::new().connect_timeout(Duration::from_secs(1));
     runtime.block_on(connector.connect(servers)).err()
 }
@@ -25,7 +28,14 @@ fn frame(body: &[u8]) -> Vec<u8> {
 fn server_that_sends(reply: Vec<u8>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let session = [&[0; 4][..], &10_000_u32.to_be_bytes(), &7_u64.to_be_bytes(), &frame(&[0; 16]), &[0]].concat();
+    let session = [
+        &[0; 4][..],
+        &10_000_u32.to_be_bytes(),
+        &7_u64.to_be_bytes(),
+        &frame(&[0; 16]),
+        &[0],
+    ]
+    .concat();
     std::thread::spawn(move || {
         for mut socket in listener.incoming().flatten() {
             _ = read_frame(&mut socket)
@@ -48,13 +58,26 @@ fn a_malformed_reply_breaks_the_connection_and_is_named() {
         (frame(&header(-1)), "bytes expected"),
     ] {
         let error = connect(&server_that_sends(reply));
-        assert!(error.as_ref().is_some_and(|error| error.to_string().contains(problem)), "{problem}: {error:?}");
+        assert!(
+            error
+                .as_ref()
+                .is_some_and(|error| error.to_string().contains(problem)),
+            "{problem}: {error:?}"
+        );
     }
 }
 
 #[test]
 fn an_invalid_connection_string_names_the_part() {
-    for (servers, part) in [("", ""), ("zk1:2181,zk2:port", "zk2:port"), ("zk1:2181 zk2:2181", "zk1:2181 zk2:2181"), ("zk1/a/../b", "/a/../b")] {
-        assert_eq!(connect(servers), Some(ConnectError::InvalidAddress(part.into())));
+    for (servers, part) in [
+        ("", ""),
+        ("zk1:2181,zk2:port", "zk2:port"),
+        ("zk1:2181 zk2:2181", "zk1:2181 zk2:2181"),
+        ("zk1/a/../b", "/a/../b"),
+    ] {
+        assert_eq!(
+            connect(servers),
+            Some(ConnectError::InvalidAddress(part.into()))
+        );
     }
 }

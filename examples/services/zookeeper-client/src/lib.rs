@@ -15,7 +15,10 @@ pub enum StepDown {
 
 /// Competes for the leadership until the session fails.
 pub async fn run(servers: &str, step_down: StepDown) -> Result<(), Error> {
-    let client = Client::connector().with_session_timeout(Duration::from_secs(5)).connect(servers).await?;
+    let client = Client::connector()
+        .with_session_timeout(Duration::from_secs(5))
+        .connect(servers)
+        .await?;
     let term = elect(&client).await?;
     let mut states = client.state_watcher();
     let is_lost = |state: SessionState| match step_down {
@@ -53,7 +56,10 @@ async fn elect(client: &Client) -> Result<i64, Error> {
 async fn run_jobs(client: &Client) {
     for job in 1_u64.. {
         tokio::time::sleep(Duration::from_secs(1)).await;
-        if let Err(error) = client.set_data("/leader", job.to_string().as_bytes(), None).await {
+        if let Err(error) = client
+            .set_data("/leader", job.to_string().as_bytes(), None)
+            .await
+        {
             info!(job, %error, "cannot store the job's number");
         }
     }

@@ -73,7 +73,8 @@ fn a_view_may_lag_by_less_than_its_deadline() {
         let mut run = one_program();
         run.log = Some(&log);
         let commits = [0, 30, restored].into_iter().zip(1..);
-        run.commits = Vec::from_iter(commits.map(|(at, counter)| (Time(at), Zxid::new(1, counter))));
+        run.commits =
+            Vec::from_iter(commits.map(|(at, counter)| (Time(at), Zxid::new(1, counter))));
         run.output.push(run.line(Time(1), 0, "old".into()));
         let result = expectations::check(&run, "app", &view, |text| Regex::new(text).unwrap());
         assert_eq!(failure_code(&result), expected);

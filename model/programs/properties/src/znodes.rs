@@ -248,12 +248,20 @@ pub(crate) fn check_views(
         let Some(contents) = contents_over_time(run, &path, of) else {
             return Evaluation::new(0, NO_LOG);
         };
-        let own = (run.output.iter()).filter(|line| (line.instance, line.start) == (index, copy.starts));
-        let views = own.filter_map(|line| Some((line.at, normalized(line.capture(pattern, VIEW)?, of))));
+        let own =
+            (run.output.iter()).filter(|line| (line.instance, line.start) == (index, copy.starts));
+        let views =
+            own.filter_map(|line| Some((line.at, normalized(line.capture(pattern, VIEW)?, of))));
         let views = Vec::from_iter(views);
-        let content_at = |at: Time| contents.partition_point(|(from, _)| *from <= at).saturating_sub(1);
+        let content_at = |at: Time| {
+            contents
+                .partition_point(|(from, _)| *from <= at)
+                .saturating_sub(1)
+        };
         // A later change can make a frozen view correct again, so look just before each change too.
-        let changes = contents[1..].iter().map(|(at, _)| Time(at.0.saturating_sub(1)));
+        let changes = contents[1..]
+            .iter()
+            .map(|(at, _)| Time(at.0.saturating_sub(1)));
         let changes = changes.filter(|at| contents[0].0.plus(within_us) <= *at);
         let mut has_examined = false;
         let stale = changes.chain([run.end]).find_map(|now| {
@@ -290,7 +298,11 @@ pub(crate) fn check_views(
 
 /// Returns the correct view of `path` when the faults ended, and after each later change, with the
 /// times. `None` if the log is not available.
-fn contents_over_time(run: &Observed<'_>, path: &str, of: ViewedPart) -> Option<Vec<(Time, String)>> {
+fn contents_over_time(
+    run: &Observed<'_>,
+    path: &str,
+    of: ViewedPart,
+) -> Option<Vec<(Time, String)>> {
     let start = run.commits.first()?.0;
     let mut applied = txns_committed_by(run, start)?;
     let mut node = Node::after(run, path, applied);

@@ -69,4 +69,3 @@ fn create(session: &mut Session) -> Result<Option<Chroot>, Error> {
     let tree = tree.map_err(|error| error.to_string())?;
     Ok(Some(Chroot { path, tree }))
 }
-

@@ -82,8 +82,13 @@ pub fn run_in(
     }
     let addresses = Vec::from_iter(setup.servers.iter().map(SocketAddr::to_string)).join(",");
     let servers = addresses + chroot.map_or("", |chroot| &chroot.path);
-    let results = Arc::new(Mutex::new(Results { history, ..Results::default() }));
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let results = Arc::new(Mutex::new(Results {
+        history,
+        ..Results::default()
+    }));
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
     runtime.block_on(drive(&servers, setup, programs, &results, is_over))?;
     drop(runtime);
     let results = std::mem::take(&mut *lock(&results));
@@ -99,13 +104,20 @@ async fn drive(
     results: &Arc<Mutex<Results>>,
     is_over: &dyn Fn() -> bool,
 ) -> Result<(), Error> {
-    let connector = Connector::new().session_timeout(Duration::from_millis(setup.timeout_ms.into()));
+    let connector =
+        Connector::new().session_timeout(Duration::from_millis(setup.timeout_ms.into()));
     let (began, stopping) = (clock::now(), Stopping::default());
     let (mut clients, mut tasks) = (Vec::new(), Vec::new());
     for (program, process) in programs.into_iter().zip((1..).map(ProcessId)) {
         let recorder = Box::new(Recorder::new(process, results.clone()));
-        let port = (connector.observed(servers, recorder::now, recorder)).map_err(|error| error!("{error}"))?;
-        tasks.push(tokio::spawn(program(ProgramContext::outside(&port, process, setup.seed, stopping.clone()))));
+        let port = (connector.observed(servers, recorder::now, recorder))
+            .map_err(|error| error!("{error}"))?;
+        tasks.push(tokio::spawn(program(ProgramContext::outside(
+            &port,
+            process,
+            setup.seed,
+            stopping.clone(),
+        ))));
         clients.push(port.client());
     }
     let wait_until = async |is_due: &dyn Fn() -> bool| {
@@ -120,13 +132,17 @@ async fn drive(
     let mut unfinished = Vec::new();
     for (task, process) in tasks.into_iter().zip((1..).map(ProcessId)) {
         match task.is_finished() {
-            true => task.await.map_err(|error| error!("client {} failed: {error}", process.0))?,
+            true => task
+                .await
+                .map_err(|error| error!("client {} failed: {error}", process.0))?,
             false => unfinished.push(process),
         }
     }
     if unfinished.is_empty() {
         // A session whose close fails expires instead.
-        let open = clients.iter().filter(|client| client.session() != SessionId::NONE);
+        let open = clients
+            .iter()
+            .filter(|client| client.session() != SessionId::NONE);
         _ = tokio::time::timeout(CLOSE_LIMIT, join_all(open.map(|client| client.close()))).await;
     }
     let statistics = &mut lock(results).statistics;
@@ -138,10 +154,15 @@ async fn drive(
 /// the tree starts empty.
 pub fn check_servers(setup: &Setup<'_>, is_over: &dyn Fn() -> bool) -> Result<(), Error> {
     let mut session = Session::open(setup.servers, is_over)?;
-    let results = session.call(&[Op::GetChildren { path: "/".into(), watch: false, with_stat: false }]);
+    let results = session.call(&[Op::GetChildren {
+        path: "/".into(),
+        watch: false,
+        with_stat: false,
+    }]);
     session.close();
     let Ok(Reply::Children { names, .. }) = results?.remove(0) else {
-        return Err(error!("cannot list the children of /").hint("check that the root's ACL allows reading"));
+        return Err(error!("cannot list the children of /")
+            .hint("check that the root's ACL allows reading"));
     };
     match names.iter().find(|node| &***node != "zookeeper") {
         Some(node) => Err(servers::not_empty_error(node).into()),

@@ -9,7 +9,10 @@ use zabsim_client::{Command, Effect, Outcome};
 use zabsim_support::clock;
 use zabsim_support::servers::History;
 use zabsim_tokio::Observer;
-use zabsim_types::{CallId, ClaimEnd, ClaimEvent, HistoryEvent, HistoryKind, Op, ProcessId, SessionChange, SessionId, SyncMode, Time};
+use zabsim_types::{
+    CallId, ClaimEnd, ClaimEvent, HistoryEvent, HistoryKind, Op, ProcessId, SessionChange,
+    SessionId, SyncMode, Time,
+};
 
 /// The number of low bits in a history call ID that hold the client's local call ID. The high bits
 /// hold the client number.
@@ -45,7 +48,11 @@ pub(super) struct Recorder {
 
 impl Recorder {
     pub(super) fn new(process: ProcessId, results: Arc<Mutex<Results>>) -> Recorder {
-        Recorder { process, results, started: BTreeMap::new() }
+        Recorder {
+            process,
+            results,
+            started: BTreeMap::new(),
+        }
     }
 
     /// Converts a local call ID to one that is unique across clients.
@@ -56,7 +63,12 @@ impl Recorder {
     fn record(&self, session: SessionId, kind: HistoryKind) {
         let results = &mut *lock(&self.results);
         if let Some(history) = &mut results.history {
-            let event = HistoryEvent { time: now(), process: self.process, session, kind };
+            let event = HistoryEvent {
+                time: now(),
+                process: self.process,
+                session,
+                kind,
+            };
             results.write_error = results.write_error.take().or(history.event(&event).err());
         }
     }
@@ -66,9 +78,16 @@ impl Recorder {
         let (id, started) = (self.history_id(call), self.started.remove(&call));
         let statistics = &mut lock(&self.results).statistics;
         match outcome {
-            Outcome::Replied { xid, conn, zxid, mut result } => {
+            Outcome::Replied {
+                xid,
+                conn,
+                zxid,
+                mut result,
+            } => {
                 let latency_us = started.map_or(0, |started| now().since(started));
-                statistics.latencies_us.push(u32::try_from(latency_us).unwrap_or(u32::MAX));
+                statistics
+                    .latencies_us
+                    .push(u32::try_from(latency_us).unwrap_or(u32::MAX));
                 zabsim_simulator::put_in_order(&mut result);
                 match result {
                     Ok(_) => statistics.ok += 1,
@@ -78,7 +97,12 @@ impl Recorder {
             }
             Outcome::Lost { error, sent, xid } => {
                 statistics.lost += 1;
-                HistoryKind::Info { id, error, sent, xid }
+                HistoryKind::Info {
+                    id,
+                    error,
+                    sent,
+                    xid,
+                }
             }
         }
     }
@@ -91,11 +115,18 @@ impl Observer for Recorder {
                 // The client would send a multi for these, and the history must show each transaction.
                 match op {
                     Op::Sync { mode, .. } => *mode = SyncMode::Leader,
-                    Op::Check { .. } => *op = Op::Multi { ops: vec![op.clone()] },
+                    Op::Check { .. } => {
+                        *op = Op::Multi {
+                            ops: vec![op.clone()],
+                        }
+                    }
                     _ => {}
                 }
                 self.started.insert(*call, now());
-                HistoryKind::Invoke { id: self.history_id(*call), request: op.clone() }
+                HistoryKind::Invoke {
+                    id: self.history_id(*call),
+                    request: op.clone(),
+                }
             }
             Command::Record(event) => HistoryKind::Recipe(event.clone()),
             Command::Claim { what, end } => HistoryKind::Claim(ClaimEvent {
@@ -121,7 +152,14 @@ impl Observer for Recorder {
                 self.record(session, kind);
             }
             Effect::Event { zxid, conn, event } if !event.kind.is_local() => {
-                self.record(session, HistoryKind::Watch { zxid: *zxid, conn: *conn, event: event.clone() });
+                self.record(
+                    session,
+                    HistoryKind::Watch {
+                        zxid: *zxid,
+                        conn: *conn,
+                        event: event.clone(),
+                    },
+                );
             }
             Effect::Changed { session, change } => {
                 match change {
@@ -129,7 +167,12 @@ impl Observer for Recorder {
                     SessionChange::Expired => lock(&self.results).statistics.expired += 1,
                     _ => {}
                 }
-                self.record(*session, HistoryKind::Session { change: change.clone() });
+                self.record(
+                    *session,
+                    HistoryKind::Session {
+                        change: change.clone(),
+                    },
+                );
             }
             _ => {}
         }

@@ -122,7 +122,8 @@ pub(crate) fn check_claims(
     let start = Time(generated.clients_start_us());
     let disruptions = [timing.disruptions, &[(Time::ZERO, start)]].concat();
     // Random faults can end too late in any one run, but other seeds then check the deadline.
-    let is_scripted = !generated.plan.faults.iter().any(|fault| fault.generated) && generated.programs.is_empty();
+    let is_scripted =
+        !generated.plan.faults.iter().any(|fault| fault.generated) && generated.programs.is_empty();
     for held in &generated.expect.held {
         // Choose the time up to which the resource must have a holder. Scripted clients release
         // everything when the fault period ends, but programs keep running.
@@ -149,9 +150,15 @@ pub(crate) fn check_claims(
 
 /// Returns a doubt if the resource had no holder during the whole last fault-free period, which
 /// ended before its deadline.
-fn cut_short(held: &RequiredHolder, history: &[HistoryEvent], periods: &[(Time, Time)]) -> Option<Diagnosis> {
+fn cut_short(
+    held: &RequiredHolder,
+    history: &[HistoryEvent],
+    periods: &[(Time, Time)],
+) -> Option<Diagnosis> {
     let (from, until) = *periods.last()?;
-    let is_vacant = terms(history, &held.what).iter().all(|term| term.until.is_some_and(|end| end <= from));
+    let is_vacant = terms(history, &held.what)
+        .iter()
+        .all(|term| term.until.is_some_and(|end| end <= from));
     is_vacant.then(|| {
         diagnosis!(
             NoFaultFreePeriod,

@@ -6,7 +6,9 @@ pub use crate::testing::session::{Session, or_fail};
 /// The parts from which `zabsim-bridge` runs services that open their own connections.
 pub mod process {
     pub use crate::testing::logging::is_application_event;
-    pub use zabsim_engine::directed::extension::{current_client, current_process_name, process_without_session};
+    pub use zabsim_engine::directed::extension::{
+        current_client, current_process_name, process_without_session,
+    };
 }
 
 pub mod branch {

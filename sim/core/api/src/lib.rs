@@ -68,9 +68,9 @@ pub use rand;
 /// The asynchronous ZooKeeper client that [`Sim::connect`] returns.
 pub mod client {
     pub use zabsim_client::{
-        Call, Claim, Client, ClientError, Either, IntoPath, Loss, Multi, MultiRead, Notice, Notices, Outcome,
-        Reconfig, SessionState, Sleep, UntilState, Watch, WatchStream, Watched, join, join_all,
-        select, select_all,
+        Call, Claim, Client, ClientError, Either, IntoPath, Loss, Multi, MultiRead, Notice,
+        Notices, Outcome, Reconfig, SessionState, Sleep, UntilState, Watch, WatchStream, Watched,
+        join, join_all, select, select_all,
     };
     pub use zabsim_engine::directed::raw_connection::RawConnection;
 }

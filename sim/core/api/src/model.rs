@@ -41,6 +41,7 @@
 mod definition;
 mod history;
 mod objects;
+mod quick_order;
 mod search;
 
 pub use definition::Model;

@@ -20,7 +20,7 @@
 //! | `ZABSIM_FOR=8h` | Search for that much wall-clock time |
 //! | `ZABSIM_VERIFY=7` | Run variations of that seed's saved failure; select only its test |
 //!
-//! A search uses all CPUs, continues after a failure, and groups similar failures. With
+//! Seeds run on all CPUs. A search continues after a failure, and groups similar failures. With
 //! `ZABSIM_FOR`, a test with random faults is guided like a campaign, unless its seeds have an end.
 //! The command of a guided failure also sets `ZABSIM_BRANCH`.
 //!
@@ -120,6 +120,7 @@ pub(crate) mod branch;
 pub(crate) mod call;
 mod closure;
 mod command;
+mod cores;
 mod determinism;
 mod events;
 mod evidence;
@@ -194,6 +195,7 @@ pub fn ensemble(voters: u8) -> Setup {
         profile: "calm".to_string(),
         script: None,
         held: Vec::new(),
+        is_sequential: false,
     }
 }
 
@@ -208,6 +210,7 @@ pub struct Setup {
     script: Option<Script>,
     /// The resources that must have a holder when there are no faults.
     held: Vec<RequiredHolder>,
+    is_sequential: bool,
 }
 
 impl Setup {
@@ -312,6 +315,12 @@ impl Setup {
         self
     }
 
+    /// Runs one seed at a time, in order. Use it if the runs share state, such as a `static`.
+    pub fn sequential(mut self) -> Setup {
+        self.is_sequential = true;
+        self
+    }
+
     /// Runs `test` once for each seed.
     ///
     /// # Panics
@@ -379,6 +388,7 @@ impl Setup {
             script: self.script.as_ref(),
             code,
             is_strict: false,
+            is_sequential: self.is_sequential,
             variables,
         }
     }
@@ -424,6 +434,9 @@ pub trait SetupInternals {
     /// Returns the faults that replace the random ones, if any.
     fn parsed_script(&self) -> Option<&Script>;
 
+    /// Whether the test asks for one run at a time.
+    fn is_sequential(&self) -> bool;
+
     /// Returns the resources that must have a holder when there are no faults.
     fn required_holders(&self) -> &[RequiredHolder];
 
@@ -450,6 +463,10 @@ impl SetupInternals for Setup {
 
     fn parsed_script(&self) -> Option<&Script> {
         self.script.as_ref()
+    }
+
+    fn is_sequential(&self) -> bool {
+        self.is_sequential
     }
 
     fn required_holders(&self) -> &[RequiredHolder] {

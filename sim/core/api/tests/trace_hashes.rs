@@ -31,6 +31,6 @@ fn random_faults_give_the_recorded_trace_hashes() {
     }
     assert_eq!(
         digest(hashes.iter().map(String::as_str)),
-        "3ea9450a258df8c3"
+        "2401970c66b4b48d"
     );
 }

@@ -62,7 +62,11 @@ impl Client {
     /// another call.
     #[track_caller]
     pub fn claim_for(&self, what: &str, lease: Duration) -> Claim {
-        self.claim_until(what, ClaimEnd::After(Time::micros(lease)), Sharing::Exclusive)
+        self.claim_until(
+            what,
+            ClaimEnd::After(Time::micros(lease)),
+            Sharing::Exclusive,
+        )
     }
 
     /// Like [`Client::claim`], but the claim also ends with the current session. Use it when an
@@ -85,13 +89,17 @@ impl Client {
         let what = Arc::<str>::from(what);
         let number = inner.next_untraced_id();
         inner.latest_claims.insert(what.clone(), number);
-        inner.claim_places.insert(what.clone(), (Location::caller(), sharing));
+        inner
+            .claim_places
+            .insert(what.clone(), (Location::caller(), sharing));
         inner.queue_command(Command::Claim {
             what: what.clone(),
             end: Some(end),
         });
         let port = self.port().clone();
-        Claim { _open: Some(OpenClaim { port, what, number }) }
+        Claim {
+            _open: Some(OpenClaim { port, what, number }),
+        }
     }
 }
 

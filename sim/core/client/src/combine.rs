@@ -3,9 +3,11 @@
 //! Futures are always polled in argument order. The macros of common runtimes randomize that order,
 //! which a deterministic program cannot allow.
 
+use std::collections::BTreeSet;
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
-use std::task::Poll;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Wake, Waker};
 
 /// The output of whichever future finished first in a [`select`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -61,23 +63,94 @@ pub async fn join<A: Future, B: Future>(first: A, second: B) -> (A::Output, B::O
 pub async fn join_all<F: Future>(futures: impl IntoIterator<Item = F>) -> Vec<F::Output> {
     let mut all: Vec<Pin<Box<F>>> = futures.into_iter().map(Box::pin).collect();
     let mut values: Vec<Option<F::Output>> = all.iter().map(|_| None).collect();
+    let (count, mut pending) = (all.len(), all.len());
+    let mut members = (count > POLLED_TOGETHER_MAX).then(|| Members::new(count));
     poll_fn(|cx| {
-        for (value, future) in values.iter_mut().zip(&mut all) {
-            poll_unless_done(value, future.as_mut(), cx);
+        let mut poll = |index: usize, cx: &mut Context<'_>| {
+            if values[index].is_none() {
+                poll_unless_done(&mut values[index], all[index].as_mut(), cx);
+                pending -= usize::from(values[index].is_some());
+            }
+        };
+        match &mut members {
+            Some(members) => members.poll_woken(cx.waker(), poll),
+            None => (0..count).for_each(|index| poll(index, cx)),
         }
-        if values.iter().any(Option::is_none) {
-            return Poll::Pending;
+        match pending {
+            0 => Poll::Ready(values.iter_mut().filter_map(Option::take).collect()),
+            _ => Poll::Pending,
         }
-        Poll::Ready(values.iter_mut().filter_map(Option::take).collect())
     })
     .await
+}
+
+/// The number of futures up to which polling all of them is cheaper than tracking their wake-ups.
+const POLLED_TOGETHER_MAX: usize = 32;
+
+/// The wakers of the futures of a [`join_all`].
+struct Members {
+    woken: Arc<Mutex<Woken>>,
+    wakers: Vec<Waker>,
+}
+
+struct Woken {
+    /// The indexes of the futures that need a poll.
+    indexes: BTreeSet<usize>,
+    /// The task that polls them.
+    task: Waker,
+}
+
+/// Wakes the future with this index.
+struct Member(Arc<Mutex<Woken>>, usize);
+
+fn lock(woken: &Mutex<Woken>) -> MutexGuard<'_, Woken> {
+    woken.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Members {
+    fn new(count: usize) -> Members {
+        let woken = Arc::new(Mutex::new(Woken {
+            indexes: (0..count).collect(),
+            task: Waker::noop().clone(),
+        }));
+        let wakers = (0..count)
+            .map(|index| Arc::new(Member(woken.clone(), index)).into())
+            .collect();
+        Members { woken, wakers }
+    }
+
+    /// Makes one pass over the woken futures, in ascending order.
+    fn poll_woken(&mut self, task: &Waker, mut poll: impl FnMut(usize, &mut Context<'_>)) {
+        lock(&self.woken).task.clone_from(task);
+        let take_next = |from: usize| {
+            lock(&self.woken)
+                .indexes
+                .extract_if(from.., |_| true)
+                .next()
+        };
+        let mut from = 0;
+        while let Some(index) = take_next(from) {
+            poll(index, &mut Context::from_waker(&self.wakers[index]));
+            from = index + 1;
+        }
+    }
+}
+
+impl Wake for Member {
+    fn wake(self: Arc<Self>) {
+        let mut woken = lock(&self.0);
+        woken.indexes.insert(self.1);
+        let task = woken.task.clone();
+        drop(woken);
+        task.wake();
+    }
 }
 
 /// Polls `future` into `value`, unless it has already finished.
 fn poll_unless_done<F: Future>(
     value: &mut Option<F::Output>,
     future: Pin<&mut F>,
-    cx: &mut std::task::Context<'_>,
+    cx: &mut Context<'_>,
 ) {
     if value.is_none()
         && let Poll::Ready(ready) = future.poll(cx)

@@ -71,7 +71,10 @@ impl fmt::Display for ClientError {
 
 impl std::error::Error for ClientError {
     fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        let is_lost = matches!(self, ClientError::ConnectionLoss { .. } | ClientError::SessionExpired);
+        let is_lost = matches!(
+            self,
+            ClientError::ConnectionLoss { .. } | ClientError::SessionExpired
+        );
         is_lost.then_some(&ContactLost)
     }
 }

@@ -51,8 +51,10 @@ pub use client::{Call, Client, Discarded, Notices, Sleep, UntilState, Watch, Wat
 pub use combine::{Either, join, join_all, select, select_all};
 pub use error::{ClientError, ContactLost};
 pub use failure::{Error, Result};
-pub use path::IntoPath;
 pub use multi::{Multi, MultiRead, Reconfig};
-pub use port::{Activity, Locks, Notice, Place, Port, ReadyList, SessionState, WallClock, Watched};
+pub use path::IntoPath;
+pub use port::{
+    Activity, Locks, Notice, Place, Port, ReadyList, SessionState, SharedClock, WallClock, Watched,
+};
 pub use recipes::loss::Loss;
 pub use session::Session;

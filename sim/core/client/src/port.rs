@@ -56,7 +56,7 @@ mod notices;
 mod persistent_watches;
 
 pub(crate) use cleanup::{AbandonedNode, child_path};
-pub use clocks::WallClock;
+pub use clocks::{SharedClock, WallClock};
 pub(crate) use holds::{HoldKind, HoldRefused, LATCH_MARKER};
 pub use inspection::{Activity, Locks, Place};
 
@@ -279,14 +279,16 @@ impl Port {
     /// Marks the program's process as crashed. Pending and future commands are discarded.
     pub fn kill(&self) {
         let mut inner = self.lock();
-        inner.is_crashed = true;
+        (inner.is_crashed, inner.followed) = (true, None);
         inner.commands.clear();
         inner.log = None;
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Inner> {
         // Ignore poisoning, because no code panics while the state is half updated.
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        let mut inner = self.inner.lock().unwrap_or_else(PoisonError::into_inner);
+        inner.catch_up();
+        inner
     }
 }
 
@@ -304,6 +306,8 @@ pub(crate) struct Inner {
     is_crashed: bool,
     /// The time on the client's clock.
     pub(crate) now: Time,
+    /// The clock that the port follows, and the last version of it that the port has seen.
+    followed: Option<(SharedClock, u64)>,
     budget: PollBudget,
     pub(crate) state: SessionState,
     /// The current session, or `SessionId::NONE`.
@@ -345,7 +349,8 @@ pub(crate) struct Inner {
     /// The number of the latest [`Claim`](crate::Claim) on each resource that is still claimed.
     pub(crate) latest_claims: SortedMap<Arc<str>, u64>,
     /// The line of code that has most recently claimed each resource, and that claim's sharing.
-    pub(crate) claim_places: SortedMap<Arc<str>, (&'static std::panic::Location<'static>, crate::Sharing)>,
+    pub(crate) claim_places:
+        SortedMap<Arc<str>, (&'static std::panic::Location<'static>, crate::Sharing)>,
     /// The GUID, the path and the start of each acquisition that is waiting.
     contenders: Vec<(Arc<str>, ZPath, Time)>,
     /// Where the program waits and has lost requests, or `None` unless the driver has asked for it.
@@ -490,6 +495,7 @@ impl Inner {
             ready_list: None,
             is_crashed: false,
             now: Time::ZERO,
+            followed: None,
             budget: PollBudget::default(),
             state: SessionState::NotOpen,
             session: SessionId::NONE,

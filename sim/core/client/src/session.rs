@@ -266,12 +266,16 @@ impl Session {
     /// Doubles the delay between connection attempts each time that all servers have failed, up to
     /// this number of microseconds.
     pub fn with_backoff(self, reconnect_us_max: u64) -> Session {
-        Session { reconnect_us_max, ..self }
+        Session {
+            reconnect_us_max,
+            ..self
+        }
     }
 
     /// Sends these credentials on every connection of every session, before any request.
     pub fn add_credentials(&mut self, scheme: Arc<str>, auth: Arc<str>) {
-        self.identities.insert(self.configured_identities, (scheme, auth));
+        self.identities
+            .insert(self.configured_identities, (scheme, auth));
         self.configured_identities += 1;
     }
 

@@ -33,7 +33,9 @@ thread_local! {
 #[track_caller]
 pub fn claim(what: &str) -> Claim {
     let client = current_client(&Sim::current());
-    client.expect("only a process can claim a resource").claim(what)
+    client
+        .expect("only a process can claim a resource")
+        .claim(what)
 }
 
 /// Makes a process claim `what` from a `tracing` event whose message contains `from`, until one whose
@@ -42,7 +44,11 @@ pub fn claim(what: &str) -> Claim {
 /// A field's name in braces stands for its value, so `"shard {shard}"` names a resource for each
 /// shard. The test fails if no seed has an event with `from`.
 pub fn claim_between(sim: &Sim, what: &str, from: &str, until: &str) {
-    let rule = Rule { what: what.into(), from: from.into(), until: until.into() };
+    let rule = Rule {
+        what: what.into(),
+        from: from.into(),
+        until: until.into(),
+    };
     sim.sometimes(&rule.situation(), false);
     let is_first = RULES.with_borrow(Vec::is_empty);
     RULES.with_borrow_mut(|rules| rules.push(rule));
@@ -61,11 +67,15 @@ impl Rule {
     fn apply(&self, sim: &Sim, process: &str, fields: &BTreeMap<&str, String>) {
         let message = fields.get("message").map_or("", String::as_str);
         // "not the leader" contains "the leader", so the longer text decides.
-        let matches = [(&self.from, true), (&self.until, false)].into_iter().filter(|(text, _)| message.contains(*text));
+        let matches = [(&self.from, true), (&self.until, false)]
+            .into_iter()
+            .filter(|(text, _)| message.contains(*text));
         let Some((_, starts)) = matches.max_by_key(|(text, _)| text.len()) else {
             return;
         };
-        let fill = |what: String, (name, value): (&&str, &String)| what.replace(&format!("{{{name}}}"), value.trim_matches('"'));
+        let fill = |what: String, (name, value): (&&str, &String)| {
+            what.replace(&format!("{{{name}}}"), value.trim_matches('"'))
+        };
         let what = fields.iter().fold(self.what.clone(), fill);
         sim.sometimes(&self.situation(), starts);
         let key = (process.into(), what.clone());
@@ -83,7 +93,11 @@ struct Claims {
 
 impl Subscriber for Claims {
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
-        if is_application_event(metadata) { Interest::sometimes() } else { Interest::never() }
+        if is_application_event(metadata) {
+            Interest::sometimes()
+        } else {
+            Interest::never()
+        }
     }
 
     fn max_level_hint(&self) -> Option<LevelFilter> {
@@ -98,8 +112,14 @@ impl Subscriber for Claims {
         let sim = Sim::current();
         if let Some(process) = current_process_name(&sim).filter(|_| may_match(event.metadata())) {
             let mut fields = BTreeMap::new();
-            event.record(&mut |field: &Field, value: &dyn Debug| _ = fields.insert(field.name(), format!("{value:?}")));
-            RULES.with_borrow(|rules| rules.iter().for_each(|rule| rule.apply(&sim, &process, &fields)));
+            event.record(&mut |field: &Field, value: &dyn Debug| {
+                _ = fields.insert(field.name(), format!("{value:?}"))
+            });
+            RULES.with_borrow(|rules| {
+                rules
+                    .iter()
+                    .for_each(|rule| rule.apply(&sim, &process, &fields))
+            });
         }
         if self.outer.enabled(event.metadata()) {
             self.outer.event(event);

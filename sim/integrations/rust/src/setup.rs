@@ -19,13 +19,28 @@ mod original {
     pub(super) const IS_REPLACED: bool = false;
 }
 
-#[allow(unused_imports, reason = "the inner import shadows the outer one only in a correct setup")]
+#[allow(
+    unused_imports,
+    reason = "the inner import shadows the outer one only in a correct setup"
+)]
 const _: () = {
     use original::*;
-    let hashes = { use ahash::*; IS_REPLACED };
-    let timers = { use async_io::*; IS_REPLACED };
-    let sockets = { use async_net::*; IS_REPLACED };
-    let select = { use async_select::*; IS_REPLACED };
+    let hashes = {
+        use ahash::*;
+        IS_REPLACED
+    };
+    let timers = {
+        use async_io::*;
+        IS_REPLACED
+    };
+    let sockets = {
+        use async_net::*;
+        IS_REPLACED
+    };
+    let select = {
+        use async_select::*;
+        IS_REPLACED
+    };
     assert!(
         hashes && timers && sockets && select,
         "zabsim-bridge needs its replacements of ahash, async-io, async-net and async-select\n\
@@ -49,10 +64,14 @@ pub(crate) fn require_supported_client() {
 fn unsupported_version() -> Option<String> {
     let package = std::env::var_os("CARGO_MANIFEST_DIR")?;
     let mut directories = Path::new(&package).ancestors();
-    let lock = directories.find_map(|directory| std::fs::read_to_string(directory.join("Cargo.lock")).ok())?;
+    let lock = directories
+        .find_map(|directory| std::fs::read_to_string(directory.join("Cargo.lock")).ok())?;
     let lock: toml::Table = lock.parse().ok()?;
     lock.get("package")?.as_array()?.iter().find_map(|package| {
-        let (name, version) = (package.get("name")?.as_str()?, package.get("version")?.as_str()?);
+        let (name, version) = (
+            package.get("name")?.as_str()?,
+            package.get("version")?.as_str()?,
+        );
         (name == "zookeeper-client" && !version.starts_with(SUPPORTED)).then(|| version.into())
     })
 }

@@ -38,7 +38,10 @@ impl ClientConnection {
 
     /// Rejects a frame with more than this number of bytes, before its body arrives.
     pub fn with_frame_bytes_max(self, frame_bytes_max: usize) -> ClientConnection {
-        ClientConnection { frame_bytes_max, ..self }
+        ClientConnection {
+            frame_bytes_max,
+            ..self
+        }
     }
 
     /// Returns the bytes to send to the server. The caller removes those that it has written.

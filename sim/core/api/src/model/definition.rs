@@ -1,8 +1,12 @@
 //! The trait of a sequential model, and its translation for the search.
 
+use super::quick_order;
 use super::search::{Decision, Numbered, Recorded, decide_numbered};
 use std::fmt::Debug;
 use zabsim_collections::Lookup;
+
+/// The number of calls up to which the complete search is cheap for any model.
+const SHORT_HISTORY_MAX: usize = 100;
 
 /// A sequential object. The type itself is the object's state.
 pub trait Model: Clone + PartialEq + Debug + 'static {
@@ -33,6 +37,10 @@ pub(super) fn decide_by_applying<M: Model>(
     initial: &M,
     calls: &[Recorded<M::Op, M::Output>],
 ) -> Decision {
+    // A short history gets the complete search, which also verifies `is_read`.
+    if calls.len() > SHORT_HISTORY_MAX && quick_order::exists(initial, calls) {
+        return Decision::Legal;
+    }
     // Equal calls share a number, because the search then tries only one of their orders.
     let (mut distinct, mut numbered) = (Interner::default(), Vec::new());
     let mut firsts = Vec::new();

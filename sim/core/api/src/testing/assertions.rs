@@ -28,7 +28,10 @@ pub(super) fn source(test: &Location<'_>) -> Option<String> {
 
 /// Whether `source` has an assertion outside its comments.
 pub(super) fn has_assertion(source: &str) -> bool {
-    let mut code = source.lines().map(str::trim_start).filter(|line| !line.starts_with("//"));
+    let mut code = source
+        .lines()
+        .map(str::trim_start)
+        .filter(|line| !line.starts_with("//"));
     code.any(|line| ASSERTIONS.iter().any(|assertion| line.contains(assertion)))
 }
 

@@ -1,11 +1,11 @@
 //! Identifies a call of `check` or `run`, so that another process can find it again.
 
-use std::sync::OnceLock;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::panic::Location;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 use zabsim_driver::Deadline;
 use zabsim_driver::cargo::TestCall;
 
@@ -58,8 +58,14 @@ pub(super) fn identify() -> TestCall {
         features: FEATURES.get_or_init(|| features(&program)).clone(),
         package: env_var("CARGO_PKG_NAME").unwrap_or_default(),
         target: target.into(),
-        name: thread_name().filter(|name| name != "main").unwrap_or_default(),
-        profile: output.file_name().unwrap_or_default().to_string_lossy().into(),
+        name: thread_name()
+            .filter(|name| name != "main")
+            .unwrap_or_default(),
+        profile: output
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into(),
         call: 0,
         location: 0,
         failed_calls: Vec::new(),
@@ -75,7 +81,11 @@ pub fn begin(location: &'static Location<'static>) -> TestCall {
         }
         let call = TestCall {
             call: calls.count,
-            location: calls.locations.iter().take_while(|known| **known != location).count() as u32,
+            location: calls
+                .locations
+                .iter()
+                .take_while(|known| **known != location)
+                .count() as u32,
             failed_calls: calls.unfinished.clone(),
             ..identify()
         };

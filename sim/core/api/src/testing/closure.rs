@@ -1,17 +1,19 @@
 //! Executes the closure of `simulate` or `check`, and checks the deadlines of its claims.
 
-use zabsim_engine::spec::seed::short_seed;
-use zabsim_driver::SEED_VARIABLE;
+use super::cores::Core;
 use super::logging::{self, Log};
 use super::{call, command, sharing, store};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use zabsim_driver::SEED_VARIABLE;
 use zabsim_driver::cargo::Execution;
 use zabsim_engine::directed::sim::Sim;
+use zabsim_engine::directed::sim::is_in_simulation;
 use zabsim_engine::directed::{LocalBody, ProcessFaults, TestCode, run_test};
 use zabsim_engine::environment::executor::{BoxFuture, is_inside_runtime};
 use zabsim_engine::record::vacancy::first_vacancy;
 use zabsim_engine::run::{RunOptions, RunOutcome, Watchdog};
+use zabsim_engine::spec::seed::short_seed;
 use zabsim_engine::spec::{AIMED_PROFILE, RequiredHolder};
 use zabsim_engine::verification::Variation;
 use zabsim_guarantees::holders::calm;
@@ -29,6 +31,8 @@ pub(super) struct Closure<'a> {
     test: (String, String),
     /// Whether zabsim takes the `tracing` events. Otherwise they go to the test's own subscriber.
     collects_events: bool,
+    /// Whether the code of another simulation has started this one.
+    is_nested: bool,
 }
 
 /// The variables of madsim's own tests that would change a run, each with its replacement.
@@ -36,8 +40,14 @@ const MADSIM_VARIABLES: [(&str, &str); 5] = [
     ("MADSIM_TEST_SEED", "set ZABSIM_SEED"),
     ("MADSIM_TEST_NUM", "set ZABSIM_SEEDS"),
     ("MADSIM_TEST_TIME_LIMIT", "use `sim.timeout`"),
-    ("MADSIM_TEST_CONFIG", "call `NetSim::current().update_config` in the test"),
-    ("MADSIM_ALLOW_SYSTEM_THREAD", "test code that needs threads with `programs()`"),
+    (
+        "MADSIM_TEST_CONFIG",
+        "call `NetSim::current().update_config` in the test",
+    ),
+    (
+        "MADSIM_ALLOW_SYSTEM_THREAD",
+        "test code that needs threads with `programs()`",
+    ),
 ];
 
 impl<'a> Closure<'a> {
@@ -51,11 +61,15 @@ impl<'a> Closure<'a> {
         );
         for (name, replacement) in MADSIM_VARIABLES.into_iter().filter(|_| cfg!(madsim)) {
             let is_unset = call::env_var(name).is_none();
-            assert!(is_unset, "{name} does not apply to a zabsim test\nhint: unset it, and {replacement}");
+            assert!(
+                is_unset,
+                "{name} does not apply to a zabsim test\nhint: unset it, and {replacement}"
+            );
         }
         let test = call::identify();
         Closure {
             test: (store::name_of(&test).into(), command::of(&test)),
+            is_nested: is_in_simulation(),
             collects_events: call::env_var("RUST_LOG").is_none(),
             held: held.iter().map(|it| (it, false.into())).collect(),
             has_run: false.into(),
@@ -85,14 +99,19 @@ impl<'a> Closure<'a> {
     fn execution<'b>(&'b self, run: Variation, code: TestCode<'b>) -> Execution<'b> {
         Box::new(move |capture, record| {
             let ((name, command), seed) = (&self.test, short_seed(run.seed));
-            let watchdog = Watchdog::new(format!("{name}: seed {seed}"), format!("{SEED_VARIABLE}={seed} {command}"));
+            let watchdog = Watchdog::new(
+                format!("{name}: seed {seed}"),
+                format!("{SEED_VARIABLE}={seed} {command}"),
+            );
             let (log, is_first) = (Log::default(), AtomicBool::new(true));
             let logged;
             let code = match code {
                 TestCode::Local(create) if self.collects_events => {
                     // A control run creates the body again.
                     logged = |sim| {
-                        logging::install((record && is_first.swap(false, Relaxed)).then(|| log.clone()));
+                        logging::install(
+                            (record && is_first.swap(false, Relaxed)).then(|| log.clone()),
+                        );
                         create(sim)
                     };
                     TestCode::Local(&logged)
@@ -109,9 +128,14 @@ impl<'a> Closure<'a> {
                 selection,
                 replaces_faults: self.replaces_faults,
             });
+            // A simulation inside another one uses the core of the outer run.
+            let _core = (!self.is_nested).then(Core::acquire);
             let mut outcome = run_test(code, &run.plan, run.seed, faults, options);
             outcome.test.events = log.take();
-            if let (Verdict::Pass, Some(found)) = (outcome.report.verdict, sharing::first_excess(&outcome, &run.plan)) {
+            if let (Verdict::Pass, Some(found)) = (
+                outcome.report.verdict,
+                sharing::first_excess(&outcome, &run.plan),
+            ) {
                 outcome.decide(vec![found], Verdict::Pass);
             }
             self.check_holders(&mut outcome);

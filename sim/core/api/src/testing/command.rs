@@ -9,8 +9,10 @@ pub(super) fn of(test: &TestCall) -> String {
     // Without its flag, a test of madsim is not even compiled.
     let flags = env_var("RUSTFLAGS").filter(|flags| flags.contains("madsim"));
     let cargo = flags.map_or("cargo".into(), |flags| format!("RUSTFLAGS={flags:?} cargo"));
-    let is_root = env_var("CARGO_MANIFEST_DIR").is_none_or(|package| Path::new(&package).join("Cargo.lock").exists());
-    let includes_ignored = std::env::args_os().any(|flag| flag == "--ignored" || flag == "--include-ignored");
+    let is_root = env_var("CARGO_MANIFEST_DIR")
+        .is_none_or(|package| Path::new(&package).join("Cargo.lock").exists());
+    let includes_ignored =
+        std::env::args_os().any(|flag| flag == "--ignored" || flag == "--include-ignored");
     format!("{cargo} test{}", arguments(test, is_root, includes_ignored))
 }
 
@@ -28,7 +30,12 @@ fn arguments(test: &TestCall, is_root: bool, includes_ignored: bool) -> String {
     if !features.is_empty() {
         arguments += &format!(" --features {}", features.join(","));
     }
-    arguments + if includes_ignored { " -- --exact --include-ignored" } else { " -- --exact" }
+    arguments
+        + if includes_ignored {
+            " -- --exact --include-ignored"
+        } else {
+            " -- --exact"
+        }
 }
 
 #[cfg(test)]
@@ -43,7 +50,10 @@ mod tests {
             features: Some(features.iter().map(ToString::to_string).collect()),
             ..super::super::call::identify()
         };
-        assert_eq!(arguments(&test(&["default"]), true, false), " locks::long -- --exact");
+        assert_eq!(
+            arguments(&test(&["default"]), true, false),
+            " locks::long -- --exact"
+        );
         assert_eq!(
             arguments(&test(&["default", "slow"]), false, true),
             " locks::long -p member --features slow -- --exact --include-ignored"

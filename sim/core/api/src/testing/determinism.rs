@@ -29,12 +29,28 @@ pub(super) fn difference(first: &RunOutcome, second: &RunOutcome) -> Option<Stri
         let entry = report.timeline.get(common_entries)?;
         Some((entry.at, format!("{} {}", entry.who, entry.short_text())))
     });
-    let start = |pair: &[Option<(Time, String)>; 2]| pair.iter().flatten().map(|(at, _)| *at).min().unwrap_or(Time(u64::MAX));
-    let earliest = if start(&in_history) <= start(&in_timeline) { in_history } else { in_timeline };
-    let lines = [first, second].into_iter().zip(earliest).map(|(run, event)| match event {
-        Some((at, text)) => format!("{at} {}", short(run.redaction.redactor.text(&text).into(), EVENT_CHARS_MAX)),
-        None => format!("ends with the verdict {}", run.report.verdict.word()),
-    });
+    let start = |pair: &[Option<(Time, String)>; 2]| {
+        pair.iter()
+            .flatten()
+            .map(|(at, _)| *at)
+            .min()
+            .unwrap_or(Time(u64::MAX))
+    };
+    let earliest = if start(&in_history) <= start(&in_timeline) {
+        in_history
+    } else {
+        in_timeline
+    };
+    let lines = [first, second]
+        .into_iter()
+        .zip(earliest)
+        .map(|(run, event)| match event {
+            Some((at, text)) => format!(
+                "{at} {}",
+                short(run.redaction.redactor.text(&text).into(), EVENT_CHARS_MAX)
+            ),
+            None => format!("ends with the verdict {}", run.report.verdict.word()),
+        });
     let lines = Vec::from_iter(lines);
     Some(format!(
         "the seed does not reproduce: two executions differ\n  first:  {}\n  second: {}\n{HINTS}",
@@ -44,12 +60,19 @@ pub(super) fn difference(first: &RunOutcome, second: &RunOutcome) -> Option<Stri
 
 fn describe(run: &RunOutcome, event: &HistoryEvent) -> (Time, String) {
     let client = (event.process.0 as usize).checked_sub(1);
-    let who = client.and_then(|client| run.test.client_names.get(client)).map_or("a client", |name| name);
+    let who = client
+        .and_then(|client| run.test.client_names.get(client))
+        .map_or("a client", |name| name);
     let text = match &event.kind {
         HistoryKind::Invoke { request, .. } => format!("{who} requests {}", describe_op(request)),
-        HistoryKind::Claim(claim) if claim.held => format!("{} claims {}", claim.who, quoted(&claim.what)),
+        HistoryKind::Claim(claim) if claim.held => {
+            format!("{} claims {}", claim.who, quoted(&claim.what))
+        }
         HistoryKind::Claim(claim) => format!("{} releases {}", claim.who, quoted(&claim.what)),
-        HistoryKind::Recipe(recipe) => format!("{who} takes the step {:?} at {}", recipe.step, recipe.object),
+        HistoryKind::Recipe(recipe) => format!(
+            "{who} takes the step {:?} at {}",
+            recipe.step, recipe.object
+        ),
         HistoryKind::Watch { event, .. } => format!("{who} gets a watch event for {}", event.path),
         HistoryKind::Session { change } => format!("{who}'s session changes: {change:?}"),
         _ => format!("{who} gets a response"),

@@ -123,7 +123,11 @@ impl Exercise {
             } else {
                 "random"
             };
-            let list = if self.has_script { &mut certain } else { &mut by_chance };
+            let list = if self.has_script {
+                &mut certain
+            } else {
+                &mut by_chance
+            };
             list.push(format!(
                 "no {kind} fault fired, because the test ended first\n\
                  hint: run the code in a loop, in `sim.process`"
@@ -157,7 +161,11 @@ impl Exercise {
             format!("{name} has no completed call\nhint: wrap each operation in `History::call`")
         }));
         let has_checks = !self.checks.is_empty() || !self.marks.is_empty();
-        if !(self.processes.is_empty() || self.has_work || has_checks || self.has_body_waited && has_assertion()) {
+        if !(self.processes.is_empty()
+            || self.has_work
+            || has_checks
+            || self.has_body_waited && has_assertion())
+        {
             certain.push(
                 "no process made a request or a claim\n\
                  hint: look for a wait on a real socket or thread, which the simulation never ends"
@@ -166,11 +174,21 @@ impl Exercise {
         }
         let unreached = self.marks.iter().filter(|(_, is_reached)| !**is_reached);
         by_chance.extend(unreached.map(|(name, _)| {
-            format!("no seed reached {}\nhint: run more seeds, or script the faults that lead there", quoted(name))
+            format!(
+                "no seed reached {}\nhint: run more seeds, or script the faults that lead there",
+                quoted(name)
+            )
         }));
-        let gap = |depends_on_seed| move |text| Gap { text, depends_on_seed };
+        let gap = |depends_on_seed| {
+            move |text| Gap {
+                text,
+                depends_on_seed,
+            }
+        };
         let is_single = self.runs == 1 && self.has_random_faults;
-        (certain.into_iter().map(gap(false))).chain(by_chance.into_iter().map(gap(is_single))).collect()
+        (certain.into_iter().map(gap(false)))
+            .chain(by_chance.into_iter().map(gap(is_single)))
+            .collect()
     }
 }
 

@@ -19,7 +19,10 @@ pub(super) struct Log(Arc<Mutex<Vec<(Time, String, String)>>>);
 
 impl Log {
     pub(super) fn take(&self) -> Vec<(Time, String, String)> {
-        self.0.lock().map(|mut events| std::mem::take(&mut *events)).unwrap_or_default()
+        self.0
+            .lock()
+            .map(|mut events| std::mem::take(&mut *events))
+            .unwrap_or_default()
     }
 }
 
@@ -39,7 +42,11 @@ struct Collector(Option<Log>);
 impl Subscriber for Collector {
     // `tracing` caches this for all threads, so it must not depend on the run.
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
-        if is_application_event(metadata) { Interest::sometimes() } else { Interest::never() }
+        if is_application_event(metadata) {
+            Interest::sometimes()
+        } else {
+            Interest::never()
+        }
     }
 
     fn max_level_hint(&self) -> Option<LevelFilter> {

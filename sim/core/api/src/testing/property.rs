@@ -112,10 +112,15 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
             let tree = self.tree(seed)?;
             let outcome = self.execute(seed, tree.current(), &mut exercise)?;
             if runs == 1 && outcome.report.violation.is_none() {
-                let mut runs = [outcome.clone(), self.execute(seed, tree.current(), &mut Exercise::default())?];
-                runs.iter_mut().filter(|run| run.report.violation.is_none()).for_each(RunOutcome::redact);
+                let mut runs = [
+                    outcome.clone(),
+                    self.execute(seed, tree.current(), &mut Exercise::default())?,
+                ];
+                runs.iter_mut()
+                    .filter(|run| run.report.violation.is_none())
+                    .for_each(RunOutcome::redact);
                 if let Some(difference) = determinism::difference(&runs[0], &runs[1]) {
-                    return Err(error!("seed {seed}: FAIL\n{}", shown(&difference)));
+                    return Err(error!("seed {seed}: fail\n{}", shown(&difference)));
                 }
             }
             if let Some(violation) = outcome.report.violation {
@@ -139,7 +144,8 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
             self.deadlines.take().transpose()?;
         }
         self.reporter.print(&format!("{runs} inputs passed"));
-        self.reporter.report_exercise(&exercise, self.variables.seed.is_none())
+        self.reporter
+            .report_exercise(&exercise, self.variables.seed.is_none())
     }
 
     /// If a command or `ZABSIM_VERIFY` asks for a saved failure, returns that failure's input. The
@@ -186,7 +192,9 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
             max_default_size_range: 100,
             ..Config::default()
         };
-        let tree = self.strategy.new_tree(&mut TestRunner::new_with_rng(config, rng));
+        let tree = self
+            .strategy
+            .new_tree(&mut TestRunner::new_with_rng(config, rng));
         tree.map_err(|reason| error!("the strategy generated no input for seed {seed}: {reason}"))
     }
 
@@ -267,8 +275,12 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
         if recipe.digest.is_empty() {
             recipe.digest = digest([&*text]);
         } else if recipe.digest != digest([&*text]) {
-            return Err(error!("undecided: a strategy has changed, so it no longer generates the saved input")
-                .hint("write the input that failed into a test of its own, and delete the saved failure"));
+            return Err(error!(
+                "undecided: a strategy has changed, so it no longer generates the saved input"
+            )
+            .hint(
+                "write the input that failed into a test of its own, and delete the saved failure",
+            ));
         }
         let call = TestCall {
             input: Some(recipe.to_string()),

@@ -3,13 +3,13 @@
 //! A regression belongs to a source location. A location can be reached with other inputs, as under
 //! proptest, and each of them gets the regressions that fit it.
 
-use std::sync::OnceLock;
-use std::process::Command;
 use super::{assertions, call, store};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::PathBuf;
+use std::process::Command;
+use std::sync::OnceLock;
 use zabsim_driver::Derivable;
 use zabsim_driver::cargo::{Case, Record, TestCall};
 use zabsim_types::visible::shown;
@@ -42,14 +42,20 @@ pub(super) fn require_tests(call: &TestCall) -> Result<(), Error> {
     for (file, record) in store::all_regressions()? {
         let wanted = &record.test;
         let has_same_build = wanted.target == call.target && wanted.features == call.features;
-        if has_same_build && !call.name.is_empty() && wanted.name != call.name && !may_exist(&wanted.name) {
+        if has_same_build
+            && !call.name.is_empty()
+            && wanted.name != call.name
+            && !may_exist(&wanted.name)
+        {
             let file = store::relative_to_working_dir(&file);
             return Err(error!(
                 "undecided: the regression {} belongs to the test `{}`, which does not exist",
                 file.display(),
                 shown(&wanted.name)
             )
-            .hint("if the test was renamed, change `name` in that file; otherwise delete the file"));
+            .hint(
+                "if the test was renamed, change `name` in that file; otherwise delete the file",
+            ));
         }
     }
     Ok(())
@@ -60,13 +66,26 @@ pub(super) fn require_tests(call: &TestCall) -> Result<(), Error> {
 fn may_exist(name: &str) -> bool {
     static LIST: OnceLock<Option<String>> = OnceLock::new();
     let list = LIST.get_or_init(|| {
-        let output = Command::new(std::env::current_exe().ok()?).args(["--list", "--format=terse"]).output().ok()?;
-        String::from_utf8(output.stdout).ok().filter(|_| output.status.success())
+        let output = Command::new(std::env::current_exe().ok()?)
+            .args(["--list", "--format=terse"])
+            .output()
+            .ok()?;
+        String::from_utf8(output.stdout)
+            .ok()
+            .filter(|_| output.status.success())
     });
-    let is_listed = |list: &String| list.lines().any(|line| line.strip_suffix(": test") == Some(name));
+    let is_listed = |list: &String| {
+        list.lines()
+            .any(|line| line.strip_suffix(": test") == Some(name))
+    };
     let definition = format!("fn {}(", name.rsplit("::").next().unwrap_or(name));
     let is_gated = |source: String| source.contains("madsim") && source.contains(&definition);
-    list.as_ref().is_none_or(is_listed) || !cfg!(madsim) && call::locations().into_iter().filter_map(assertions::source).any(is_gated)
+    list.as_ref().is_none_or(is_listed)
+        || !cfg!(madsim)
+            && call::locations()
+                .into_iter()
+                .filter_map(assertions::source)
+                .any(is_gated)
 }
 
 /// Returns the file and the case of each regression that `call` must run.

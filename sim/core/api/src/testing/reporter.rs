@@ -83,11 +83,7 @@ impl Reporter {
     }
 
     pub(super) fn verify_command(&self, seed: u64) -> String {
-        format!(
-            "{VERIFY_VARIABLE}={} {}",
-            short_seed(seed),
-            self.command()
-        )
+        format!("{VERIFY_VARIABLE}={} {}", short_seed(seed), self.command())
     }
 
     pub(super) fn address(&self, seed: u64, branch: Option<String>) -> Address {
@@ -98,10 +94,7 @@ impl Reporter {
         };
         Address {
             name: format!("seed {seed}{with}{assignment}"),
-            command: format!(
-                "{SEED_VARIABLE}={seed}{assignment} {}",
-                self.command()
-            ),
+            command: format!("{SEED_VARIABLE}={seed}{assignment} {}", self.command()),
             directory: store::directory(&self.test, &seed),
             branch,
         }
@@ -131,7 +124,9 @@ impl Reporter {
             "seed {seed}: {word}\n{}{}{}",
             shown(&violation),
             shown(&reason.map_or_else(|| describe_bug(outcome), |_| String::new())),
-            evidence::hint(outcome).map(|hint| format!("\nhint: {hint}")).unwrap_or_default(),
+            evidence::hint(outcome)
+                .map(|hint| format!("\nhint: {hint}"))
+                .unwrap_or_default(),
         );
         let mut commands = format!("\nreproduce with: {command}");
         let script = case.listed(outcome).script();
@@ -166,7 +161,13 @@ impl Reporter {
             address.name,
             shown(violation.lines().next().unwrap_or_default())
         );
-        Failure { line, heading, evidence: evidence::of(outcome, &names), commands, saved }
+        Failure {
+            line,
+            heading,
+            evidence: evidence::of(outcome, &names),
+            commands,
+            saved,
+        }
     }
 
     /// Prints text that `--show-output` displays.
@@ -187,15 +188,29 @@ impl Reporter {
 
     /// Fails if a part of the test has not been exercised. If the runs are not `all_seeds` of the
     /// test, that is only a warning.
-    pub(super) fn report_exercise(&self, exercise: &Exercise, all_seeds: bool) -> Result<(), Error> {
+    pub(super) fn report_exercise(
+        &self,
+        exercise: &Exercise,
+        all_seeds: bool,
+    ) -> Result<(), Error> {
         exercise.require_names()?;
         let gaps = exercise.gaps(&|| self.source().is_some_and(has_assertion));
-        let (errors, warnings): (Vec<_>, Vec<_>) = gaps.into_iter().partition(|gap| all_seeds && !gap.depends_on_seed);
+        let (errors, warnings): (Vec<_>, Vec<_>) = gaps
+            .into_iter()
+            .partition(|gap| all_seeds && !gap.depends_on_seed);
         for warning in warnings {
             self.warn_once(&format!("warning: {}", shown(&warning.text)));
         }
-        let errors = Vec::from_iter(errors.iter().map(|gap| format!("undecided: {}", shown(&gap.text))));
-        if errors.is_empty() { Ok(()) } else { Err(errors.join("\n").into()) }
+        let errors = Vec::from_iter(
+            errors
+                .iter()
+                .map(|gap| format!("undecided: {}", shown(&gap.text))),
+        );
+        if errors.is_empty() {
+            Ok(())
+        } else {
+            Err(errors.join("\n").into())
+        }
     }
 
     fn source(&self) -> Option<&str> {
@@ -252,7 +267,10 @@ pub(super) fn describe_violation(report: &RunReport) -> (&'static str, String) {
     }
     let condensed = cause.presentation().condensed;
     let message = by_name(condensed.as_ref().unwrap_or(&violation.message));
-    (report.verdict.word(), format!("{}: {message}", violation.check))
+    (
+        report.verdict.word(),
+        format!("{}: {message}", violation.check),
+    )
 }
 
 /// Returns the lines with the behavior, the code and the remedy of a run's bug, each after a newline.

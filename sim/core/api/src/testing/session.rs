@@ -1,12 +1,11 @@
 //! One call of `simulate`, `check` or `run`: passes the test to the driver, and translates its
 //! events.
 
-use zabsim_engine::run::RunOutcome;
-use std::borrow::Cow;
 use super::call::{self, SavedFailure, env_var};
 use super::exercise::Exercise;
 use super::reporter::{Address, Failure, Reporter, describe_violation, summary};
 use super::{branch, determinism, evidence, regressions, requests, shrinking, store, verify};
+use std::borrow::Cow;
 use std::panic::{Location, resume_unwind};
 use std::path::Path;
 use zabsim_driver::cargo::{Case, Code, REQUEST_VARIABLE, Record, Run, Runs, Script};
@@ -14,6 +13,7 @@ use zabsim_driver::{
     Derivable, Event, Options, Reason, RunResult, SEED_VARIABLE, Selection, SetOutcome, Subject,
     Summary, Variables, cores, outputs,
 };
+use zabsim_engine::run::RunOutcome;
 use zabsim_types::visible::shown;
 use zabsim_types::{Error, counted, error};
 
@@ -27,6 +27,8 @@ pub struct Session<'a> {
     pub code: Code<'a>,
     /// Whether a gap in what the runs exercised fails the test.
     pub is_strict: bool,
+    /// Whether the test asks for one run at a time.
+    pub is_sequential: bool,
     /// The environment variables that select the seeds.
     pub variables: Variables,
 }
@@ -75,10 +77,8 @@ impl Session<'_> {
 
     fn options(&self) -> Options {
         let is_search = self.variables.is_search();
-        // The runs of a closure may share state, so only a search makes them concurrent.
-        let is_concurrent = is_search || self.test.test_programs().is_some();
         Options {
-            threads: if is_concurrent { cores() } else { 1 },
+            threads: if self.is_sequential { 1 } else { cores() },
             keeps_going: is_search,
             saves_failures: true,
             is_strict: self.is_strict,
@@ -192,6 +192,33 @@ impl Session<'_> {
         selection: &Selection,
         source: Source<'_>,
     ) -> Result<Summary, Error> {
+        let repeats = !matches!(source, Source::Regression(_)) && call::must_repeat(&reporter.test);
+        let run = |options| self.try_set(reporter, test, selection, (source, repeats), options);
+        let sequential = Options {
+            threads: 1,
+            ..self.options()
+        };
+        run(self.options())
+            .transpose()
+            .or_else(|| run(sequential).transpose())
+            .expect("a sequential set has a result")
+    }
+
+    /// Implements [`Self::run_set`], and executes the first seed twice if `repeats` is set. Returns
+    /// `None` if a seed behaves differently when it runs alone, because concurrent runs share state.
+    fn try_set(
+        &self,
+        reporter: &Reporter,
+        test: &Case,
+        selection: &Selection,
+        (source, repeats): (Source<'_>, bool),
+        options: Options,
+    ) -> Result<Option<Summary>, Error> {
+        let is_closure = test.test_programs().is_none();
+        let has_several = selection.seeds.iter().nth(1).is_some();
+        let may_interfere =
+            is_closure && options.threads > 1 && has_several && !options.keeps_going;
+        let mut has_interfered = false;
         let is_regression = matches!(source, Source::Regression(_));
         let guide_seed = selection
             .seeds
@@ -205,8 +232,12 @@ impl Session<'_> {
                 self.report_run(reporter, result, run, source);
                 if test.test_programs().is_none() && result.failure().is_none() {
                     exercise.add(&run.case, &run.outcome);
-                    if !is_regression && call::must_repeat(&reporter.test) {
-                        repeated = Some((run.case.clone(), run.outcome.clone(), source.address(reporter, run)));
+                    if repeats && repeated.is_none() {
+                        repeated = Some((
+                            run.case.clone(),
+                            run.outcome.clone(),
+                            source.address(reporter, run),
+                        ));
                     }
                 }
             }
@@ -220,6 +251,12 @@ impl Session<'_> {
                     .failure()
                     .filter(|it| it.reason != Reason::Violation)
                     .map(|it| &*it.summary);
+                let difference = (is_closure && first.is_none())
+                    .then(|| self.repeat(&run.case, &run.outcome))
+                    .flatten();
+                if may_interfere && (reason.is_some() || difference.is_some()) {
+                    return has_interfered = true;
+                }
                 let command = address.command.clone();
                 let mut failure = reporter.failure(&run.case, &run.outcome, address, reason);
                 if self.variables.is_search() {
@@ -230,18 +267,28 @@ impl Session<'_> {
                 if first.is_some() {
                     return;
                 }
-                let is_closure = test.test_programs().is_none();
-                let difference = is_closure.then(|| self.repeat(&run.case, &run.outcome)).flatten();
                 let is_random = test.profile().is_some() || matches!(source, Source::Branch(_));
-                let (script, threads) = (known.map(|record| record.script), self.options().threads);
+                let (script, threads) = (known.map(|record| record.script), options.threads);
                 let shrunk = (is_random && reason.is_none() && difference.is_none())
-                    .then(|| shrinking::shrunk(&reporter.test, &run, script, self.code, threads, selection.deadline))
+                    .then(|| {
+                        shrinking::shrunk(
+                            &reporter.test,
+                            &run,
+                            script,
+                            self.code,
+                            threads,
+                            selection.deadline,
+                        )
+                    })
                     .flatten();
                 if let Some(difference) = difference {
                     failure.evidence += &format!("\nerror: {}", shown(&difference));
                 } else if is_closure && reason.is_some() {
                     failure.evidence += &format!("\n{}", determinism::HINTS);
-                } else if is_closure && let Some(evidence) = self.final_evidence(reporter, &run.case, shrunk.as_ref()) {
+                } else if is_closure
+                    && let Some(evidence) =
+                        self.final_evidence(reporter, &run.case, shrunk.as_ref())
+                {
                     failure.evidence = evidence;
                 }
                 let mut message = failure.message();
@@ -249,15 +296,20 @@ impl Session<'_> {
                     let command = reporter.verify_command(run.case.seed);
                     message += &format!("\nverify a fix with: {command}");
                 }
-                message.extend(shrunk.map(|record| shrinking::report(&record, failure.saved.as_deref())));
+                message.extend(
+                    shrunk.map(|record| shrinking::report(&record, failure.saved.as_deref())),
+                );
                 replace_repeated(reporter, result, failure);
                 first = Some(message);
             }
         };
         // The closure shortens the lifetime of the code to that of `test`.
         let summary = Runs::new(test, &|run| (self.code)(run), guide_seed)
-            .execute(selection, self.options(), &mut on_event)
+            .execute(selection, options, &mut on_event)
             .map_err(|it| it.to_string())?;
+        if has_interfered {
+            return Ok(None);
+        }
         for warning in summary
             .conclusion
             .warnings
@@ -270,12 +322,20 @@ impl Session<'_> {
             if let Some((case, outcome, address)) = repeated
                 && let Some(difference) = self.repeat(&case, &outcome)
             {
-                return Err(error!("{}: FAIL\n{}\nreproduce with: {}", address.name, shown(&difference), address.command));
+                if may_interfere {
+                    return Ok(None);
+                }
+                return Err(error!(
+                    "{}: fail\n{}\nreproduce with: {}",
+                    address.name,
+                    shown(&difference),
+                    address.command
+                ));
             }
             if !is_regression {
                 reporter.report_exercise(&exercise, self.variables.seed.is_none())?;
             }
-            return Ok(summary);
+            return Ok(Some(summary));
         };
         match self.variables.is_search() {
             true => Err(error!("{}\n\n{message}", list_failures(&summary, &lines))),
@@ -289,15 +349,25 @@ impl Session<'_> {
         // Only a failed run is masked, and a difference must show no secret.
         let mut first = Cow::Borrowed(outcome);
         if again.report.trace_hash != outcome.report.trace_hash {
-            [first.to_mut(), &mut again].into_iter().filter(|run| run.report.violation.is_none()).for_each(RunOutcome::redact);
+            [first.to_mut(), &mut again]
+                .into_iter()
+                .filter(|run| run.report.violation.is_none())
+                .for_each(RunOutcome::redact);
         }
         determinism::difference(&first, &again)
     }
 
     /// Executes the failed `case`, or its `shrunk` form, for the last time, and returns what led to
     /// its violation. `None` if it passes.
-    fn final_evidence(&self, reporter: &Reporter, case: &Case, shrunk: Option<&Record>) -> Option<String> {
-        let case = shrunk.map_or(Ok(case.clone()), |record| case.with_script(&record.script)).ok()?;
+    fn final_evidence(
+        &self,
+        reporter: &Reporter,
+        case: &Case,
+        shrunk: Option<&Record>,
+    ) -> Option<String> {
+        let case = shrunk
+            .map_or(Ok(case.clone()), |record| case.with_script(&record.script))
+            .ok()?;
         reporter.print("zabsim: the output below is that of the failing execution");
         let outcome = (self.code)(case.variation())(None, true);
         outcome.report.violation.as_ref()?;

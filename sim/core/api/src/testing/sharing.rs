@@ -25,11 +25,18 @@ struct Period<'a> {
 pub(super) fn first_excess(outcome: &RunOutcome, plan: &Plan) -> Option<Finding> {
     let (periods, mut edges) = (periods(outcome), Vec::new());
     for (index, period) in periods.iter().enumerate() {
-        let grace = plan.claim_grace_us.iter().rfind(|(what, _)| **what == *period.what);
+        let grace = plan
+            .claim_grace_us
+            .iter()
+            .rfind(|(what, _)| **what == *period.what);
         let grace_us = grace.map_or(GRACE_US, |(_, grace_us)| *grace_us);
-        let unaware = (outcome.options.unaware.iter()).filter(|span| span.who.as_deref().is_none_or(|who| who == period.who));
+        let unaware = (outcome.options.unaware.iter())
+            .filter(|span| span.who.as_deref().is_none_or(|who| who == period.who));
         let excused = unaware.map(|span| (span.from, span.until.plus(grace_us)));
-        for (from, until) in calm(&Vec::from_iter(excused.chain([(Time::ZERO, period.from)])), period.until) {
+        for (from, until) in calm(
+            &Vec::from_iter(excused.chain([(Time::ZERO, period.from)])),
+            period.until,
+        ) {
             edges.extend([(from, true, index), (until, false, index)]);
         }
     }
@@ -39,7 +46,11 @@ pub(super) fn first_excess(outcome: &RunOutcome, plan: &Plan) -> Option<Finding>
     edges.into_iter().find_map(|(at, starts, index)| {
         let what = periods[index].what;
         let active = active.entry(what).or_default();
-        _ = if starts { active.insert(index) } else { active.remove(&index) };
+        _ = if starts {
+            active.insert(index)
+        } else {
+            active.remove(&index)
+        };
         let holders = Vec::from_iter(active.iter().map(|index| &periods[*index]));
         let allowed = |period: &&Period<'_>| match period.sharing {
             Sharing::Exclusive => 1,
@@ -48,7 +59,11 @@ pub(super) fn first_excess(outcome: &RunOutcome, plan: &Plan) -> Option<Finding>
         };
         let strictest = holders.iter().min_by_key(|period| allowed(period))?;
         (holders.len() > allowed(strictest)).then(|| {
-            let names = Vec::from_iter(holders.iter().map(|period| format!("{} since {}", period.who, period.from)));
+            let names = Vec::from_iter(
+                holders
+                    .iter()
+                    .map(|period| format!("{} since {}", period.who, period.from)),
+            );
             let found = diagnosis!(
                 TooManyHolders,
                 "{} has {} holders at {at}, but {} allows {}: {}",
@@ -58,8 +73,15 @@ pub(super) fn first_excess(outcome: &RunOutcome, plan: &Plan) -> Option<Finding>
                 allowed(strictest),
                 names.join(", ")
             );
-            let found = holders.iter().fold(found, |found, period| found.about_host(period.who));
-            Finding::new(CheckKind::Holders, Class::Claim, at, found.about(ClaimName(what)).with("claim", what))
+            let found = holders
+                .iter()
+                .fold(found, |found, period| found.about_host(period.who));
+            Finding::new(
+                CheckKind::Holders,
+                Class::Claim,
+                at,
+                found.about(ClaimName(what)).with("claim", what),
+            )
         })
     })
 }
@@ -71,7 +93,9 @@ fn periods(outcome: &RunOutcome) -> Vec<Period<'_>> {
     let (mut periods, mut open) = (Vec::<Period<'_>>::new(), BTreeMap::<_, usize>::new());
     let end = Time::from_ms(outcome.report.virtual_ms);
     for event in outcome.history.iter().filter(|_| !resources.is_empty()) {
-        let HistoryKind::Claim(claim) = &event.kind else { continue };
+        let HistoryKind::Claim(claim) = &event.kind else {
+            continue;
+        };
         let (what, who) = (&*claim.what, &*claim.who);
         if let Some(index) = open.remove(&(what, who)) {
             periods[index].until = periods[index].until.min(event.time);
@@ -84,7 +108,9 @@ fn periods(outcome: &RunOutcome) -> Vec<Period<'_>> {
                 who,
                 sharing: sharing.copied().unwrap_or(Sharing::Exclusive),
                 from: event.time,
-                until: claim.lasts_us.map_or(end, |lease_us| event.time.plus(lease_us)),
+                until: claim
+                    .lasts_us
+                    .map_or(end, |lease_us| event.time.plus(lease_us)),
             });
         }
     }

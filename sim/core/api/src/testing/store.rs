@@ -29,7 +29,10 @@ pub(super) fn name_of(test: &TestCall) -> &str {
 pub(super) fn directory(test: &TestCall, run: &str) -> Option<PathBuf> {
     let mut target = output_directory()?.parent()?.to_owned();
     // nextest deletes the directory into which it has extracted an archive.
-    if target.iter().any(|part| part.to_string_lossy().starts_with("nextest-archive-")) {
+    if target
+        .iter()
+        .any(|part| part.to_string_lossy().starts_with("nextest-archive-"))
+    {
         target = Path::new(&env_var("CARGO_MANIFEST_DIR")?).join("target");
     }
     let name = name_of(test)
@@ -75,7 +78,10 @@ pub(super) fn all_regressions() -> Result<Vec<(PathBuf, Record)>, Error> {
         if file.extension().is_some_and(|it| it == "toml") {
             let record = read_record(&file)
                 .map_err(|error| error.hint("restore or delete this regression"))?;
-            found.insert(found.partition_point(|(other, _)| *other < file), (file, record));
+            found.insert(
+                found.partition_point(|(other, _)| *other < file),
+                (file, record),
+            );
         }
     }
     Ok(found)

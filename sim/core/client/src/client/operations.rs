@@ -2,8 +2,8 @@
 //!
 //! `deleteContainer` has no method, because only servers issue it.
 
-use crate::IntoPath;
 use super::{Client, Watch, WatchStream};
+use crate::IntoPath;
 use crate::api::to_data;
 use crate::{ClientError, Multi, MultiRead, Reconfig};
 use std::sync::Arc;
@@ -259,7 +259,13 @@ impl Client {
     /// Returns a node's ACL and stat. Password hashes are masked unless the caller has the admin
     /// permission.
     pub async fn get_acl(&self, path: impl IntoPath) -> Result<(Acl, Stat), ClientError> {
-        match self.request(Op::GetAcl { path: path.into_path() }).await?.0 {
+        match self
+            .request(Op::GetAcl {
+                path: path.into_path(),
+            })
+            .await?
+            .0
+        {
             Reply::Acl { acl, stat } => Ok((acl, stat)),
             _ => Err(wrong_reply(OpKind::GetAcl)),
         }
@@ -371,10 +377,7 @@ impl Client {
     // Counts and lists.
 
     /// Returns the sorted paths of this session's ephemeral nodes that start with `prefix`.
-    pub async fn get_ephemerals(
-        &self,
-        prefix: impl IntoPath,
-    ) -> Result<Vec<ZPath>, ClientError> {
+    pub async fn get_ephemerals(&self, prefix: impl IntoPath) -> Result<Vec<ZPath>, ClientError> {
         let op = Op::GetEphemerals {
             prefix: prefix.into_path(),
         };
@@ -385,11 +388,10 @@ impl Client {
     }
 
     /// Returns the number of a node's descendants.
-    pub async fn get_all_children_number(
-        &self,
-        path: impl IntoPath,
-    ) -> Result<i32, ClientError> {
-        let op = Op::GetAllChildrenNumber { path: path.into_path() };
+    pub async fn get_all_children_number(&self, path: impl IntoPath) -> Result<i32, ClientError> {
+        let op = Op::GetAllChildrenNumber {
+            path: path.into_path(),
+        };
         match self.request(op).await?.0 {
             Reply::ChildrenNumber { number } => Ok(number),
             _ => Err(wrong_reply(OpKind::GetAllChildrenNumber)),

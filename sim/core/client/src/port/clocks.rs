@@ -3,11 +3,15 @@
 //! A real process can be suspended between any two instructions, so its driver may not have noticed
 //! yet that the session is in doubt. The port therefore compares the clock with the end of the
 //! session's *lease* whenever the program asks about the session or a lock.
-#![expect(clippy::disallowed_types, reason = "a simulated client derives the value from virtual time")]
+#![expect(
+    clippy::disallowed_types,
+    reason = "a simulated client derives the value from virtual time"
+)]
 
-use super::{Inner, Port, SessionState};
+use super::{Inner, PollBudget, Port, SessionState};
 use crate::Client;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::task::Waker;
 use std::time::{Duration, SystemTime};
 use zabsim_types::Time;
@@ -21,6 +25,32 @@ pub(super) struct RealTime {
     pub(super) driver: Waker,
     /// Whether the driver records claims and the steps of recipes.
     keeps_history: bool,
+}
+
+/// A virtual clock that many ports follow, so that setting it costs the same for any number of them.
+#[derive(Clone, Default)]
+pub struct SharedClock(Arc<Reading>);
+
+#[derive(Default)]
+struct Reading {
+    now_us: AtomicU64,
+    /// The number of times that the clock was set.
+    version: AtomicU64,
+}
+
+impl SharedClock {
+    /// Has the effect of [`Port::set_now`] on each port that follows this clock. Only one thread may
+    /// call it.
+    #[inline]
+    pub fn set(&self, now: Time) {
+        self.0.now_us.store(now.0, Relaxed);
+        self.0.version.store(self.version() + 1, Relaxed);
+    }
+
+    #[inline]
+    fn version(&self) -> u64 {
+        self.0.version.load(Relaxed)
+    }
 }
 
 /// The difference between a simulated wall clock and virtual time.
@@ -41,11 +71,16 @@ impl WallClock {
 
     /// Makes the clock drift by `ppm` parts per million from `now` on.
     pub fn drift(&mut self, now: Time, ppm: i32) {
-        *self = WallClock { offset_us: self.offset_at(now), ppm, since: now };
+        *self = WallClock {
+            offset_us: self.offset_at(now),
+            ppm,
+            since: now,
+        };
     }
 
     fn offset_at(&self, now: Time) -> i64 {
-        self.offset_us + (i128::from(now.since(self.since)) * i128::from(self.ppm) / 1_000_000) as i64
+        self.offset_us
+            + (i128::from(now.since(self.since)) * i128::from(self.ppm) / 1_000_000) as i64
     }
 }
 
@@ -54,7 +89,12 @@ impl Port {
     /// and the steps of recipes.
     pub fn use_real_time(&self, now: fn() -> Time, keeps_history: bool) {
         let (lease_end, driver) = (Time::ZERO, Waker::noop().clone());
-        self.lock().real = Some(RealTime { now, lease_end, driver, keeps_history });
+        self.lock().real = Some(RealTime {
+            now,
+            lease_end,
+            driver,
+            keeps_history,
+        });
     }
 
     /// Makes the next command wake `driver`. Needs [`Port::use_real_time`].
@@ -77,6 +117,11 @@ impl Port {
         Arc::strong_count(&self.inner) == 1
     }
 
+    /// Makes the port follow the later settings of `clock`, or of no clock.
+    pub fn follow(&self, clock: Option<&SharedClock>) {
+        self.lock().followed = clock.map(|clock| (clock.clone(), clock.version()));
+    }
+
     /// Sets the wall clock of a simulated client.
     pub fn set_wall_clock(&self, clock: WallClock) {
         self.lock().wall_clock = clock;
@@ -97,12 +142,25 @@ impl Client {
             return SystemTime::now();
         }
         port.has_read_wall_clock = true;
-        let micros = port.now.0.saturating_add_signed(port.wall_clock.offset_at(port.now));
+        let micros = port
+            .now
+            .0
+            .saturating_add_signed(port.wall_clock.offset_at(port.now));
         SystemTime::UNIX_EPOCH + Duration::from_micros(micros)
     }
 }
 
 impl Inner {
+    /// Applies the latest setting of the clock that the port follows.
+    #[inline]
+    pub(super) fn catch_up(&mut self) {
+        if let Some((clock, version)) = &mut self.followed
+            && std::mem::replace(version, clock.version()) != *version
+        {
+            (self.now, self.budget) = (Time(clock.0.now_us.load(Relaxed)), PollBudget::default());
+        }
+    }
+
     pub(crate) fn current_time(&self) -> Time {
         self.real.as_ref().map_or(self.now, |real| (real.now)())
     }
@@ -114,7 +172,9 @@ impl Inner {
 
     /// Whether the lease has ended, so that the driver is about to report a disconnection.
     pub(super) fn has_lapsed(&self) -> bool {
-        self.real.as_ref().is_some_and(|real| (real.now)() >= real.lease_end)
+        self.real
+            .as_ref()
+            .is_some_and(|real| (real.now)() >= real.lease_end)
     }
 
     /// Returns the session's state, in which a connection without a lease does not count.

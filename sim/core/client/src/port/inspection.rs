@@ -41,11 +41,19 @@ impl Port {
     /// Returns what the client holds and waits for.
     pub fn locks(&self) -> Locks {
         let inner = self.lock();
-        let wanted = inner.contenders.iter().map(|(_, path, since)| (path.clone(), *since));
+        let wanted = inner
+            .contenders
+            .iter()
+            .map(|(_, path, since)| (path.clone(), *since));
         Locks {
-            held: inner.holds.values().filter_map(|hold| hold.path_and_start()).collect(),
+            held: inner
+                .holds
+                .values()
+                .filter_map(|hold| hold.path_and_start())
+                .collect(),
             wanted: wanted.collect(),
-            watches_loss: !inner.state_waits.is_empty() || inner.holds.values().any(|hold| hold.has_waiters()),
+            watches_loss: !inner.state_waits.is_empty()
+                || inner.holds.values().any(|hold| hold.has_waiters()),
         }
     }
 
@@ -63,11 +71,13 @@ impl Port {
 impl Inner {
     /// Notes that the contender with this GUID starts to wait for `object`.
     pub(crate) fn begin_contention(&mut self, guid: &Arc<str>, object: &ZPath) {
-        self.contenders.push((guid.clone(), object.clone(), self.now));
+        self.contenders
+            .push((guid.clone(), object.clone(), self.now));
     }
 
     pub(crate) fn end_contention(&mut self, guid: &Arc<str>) {
-        self.contenders.retain(|(other, ..)| !Arc::ptr_eq(other, guid));
+        self.contenders
+            .retain(|(other, ..)| !Arc::ptr_eq(other, guid));
     }
 
     /// Replaces the place at which the polling task waits.
@@ -85,7 +95,11 @@ impl Inner {
     pub(crate) fn note_place(&mut self, activity: Activity) {
         if let Some(places) = &mut self.places {
             let stack = Arc::new(Backtrace::force_capture());
-            places.push(Place { at: self.now, activity, stack });
+            places.push(Place {
+                at: self.now,
+                activity,
+                stack,
+            });
         }
     }
 }

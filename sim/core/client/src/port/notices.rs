@@ -200,7 +200,10 @@ impl Inner {
     pub(crate) fn register_state_wait(&mut self, until: fn(SessionState) -> bool) -> u64 {
         let id = self.next_id();
         let mut wait = Wait::default();
-        if let Some(state) = [self.trusted_state(), self.state].into_iter().find(|state| until(*state)) {
+        if let Some(state) = [self.trusted_state(), self.state]
+            .into_iter()
+            .find(|state| until(*state))
+        {
             wait.fulfill(state);
         }
         self.state_waits.insert(id, StateWait { until, wait });

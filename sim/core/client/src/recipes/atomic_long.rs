@@ -34,9 +34,9 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::logged_call::{logged, update_result};
 use super::retry::{ensure_path, quorum_sync, wait_for_read_write};
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use std::sync::Arc;

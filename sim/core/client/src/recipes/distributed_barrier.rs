@@ -38,9 +38,9 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::logged_call::{logged, unspecified};
 use super::retry::{ensure_path, quorum_sync, wait_for_read_write};
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError, Watched, select};
 use zabsim_types::api_log::Method;

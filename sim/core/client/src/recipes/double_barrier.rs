@@ -39,9 +39,9 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::ephemeral_node::EphemeralNode;
 use super::retry::wait_for_read_write;
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use crate::port::child_path;
 use crate::{Client, ClientError, Multi, Watch, Watched, select};

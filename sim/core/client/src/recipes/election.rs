@@ -37,9 +37,9 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::loss::Loss;
 use super::wait_queue::{Contender, Holder, first_contender};
+use crate::IntoPath;
 use crate::port::{HoldKind, child_path};
 use crate::{Client, ClientError, Either, select};
 use std::sync::Arc;

@@ -4,8 +4,8 @@
 //! cannot make side effects exclusive: a holder that is paused past its session timeout resumes and
 //! assumes that it still holds the lock (CURATOR-537).
 
-use crate::IntoPath;
 use crate::Client;
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -41,11 +41,11 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::ephemeral_node::EphemeralNode;
 use super::retry::{list_children, wait_for_read_write};
 use super::ring::Ring;
 use super::tree_cache::{Node, TreeCache};
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use crate::port::child_path;
 use crate::{Client, ClientError};

@@ -28,9 +28,9 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::atomic_long::DistributedAtomicLong;
 use super::logged_call::logged;
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use std::ops::Range;

@@ -44,9 +44,9 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::loss::Loss;
 use super::wait_queue::{Contender, Holder};
+use crate::IntoPath;
 use crate::combine::{Either, select};
 use crate::port::HoldKind;
 use crate::{Client, ClientError};

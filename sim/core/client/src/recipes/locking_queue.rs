@@ -37,11 +37,11 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::loss::Loss;
 use super::queue::{Queue, list_and_watch, sorted_items};
 use super::retry::read_node;
 use super::wait_queue::{Contender, Holder};
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use crate::port::{HoldKind, child_path};
 use crate::{Client, ClientError, Multi, select_all};

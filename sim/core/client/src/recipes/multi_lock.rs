@@ -26,8 +26,8 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::lock::{Guard, Lock};
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use zabsim_types::{RecipeStep, ZPath};

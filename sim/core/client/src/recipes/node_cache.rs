@@ -30,9 +30,9 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::retry::{ensure_path, wait_for_read_write};
 use super::tree_cache::{Node, TreeCache};
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use zabsim_types::{CreateMode, Data, ErrorCode, RecipeStep, ZPath, Zxid, parent_of};

@@ -27,8 +27,8 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::queue::{Item, Queue, sorted_items};
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use crate::{Client, ClientError};
 use std::sync::Arc;

@@ -38,10 +38,10 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::logged_call::{logged, unspecified, update_result};
 use super::retry::{ensure_path, list_children, read_node, wait_for_read_write};
 use super::wait_queue::sequence_of;
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use crate::port::child_path;
 use crate::{Client, ClientError, Watch};

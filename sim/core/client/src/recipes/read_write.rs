@@ -39,9 +39,9 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::lock::Guard;
 use super::wait_queue::Contender;
+use crate::IntoPath;
 use crate::port::HoldKind;
 use crate::{Client, ClientError};
 use zabsim_types::ZPath;

@@ -40,11 +40,11 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::lock::{Guard, Lock};
 use super::logged_call::{logged, unspecified};
 use super::retry::wait_for_read_write;
 use super::wait_queue::first_contender;
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use crate::port::{HoldKind, child_path};
 use crate::{Client, ClientError, Either, Watched};
@@ -52,8 +52,8 @@ use std::future::poll_fn;
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Poll, Waker};
+use zabsim_types::ErrorCode;
 use zabsim_types::api_log::Method;
-use zabsim_types::{ErrorCode};
 
 /// A handle to the reentrant lock at a path. Clones count as the same holder.
 #[derive(Clone)]

@@ -35,9 +35,9 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::lock::{Guard, Lock};
 use super::wait_queue::Contender;
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use crate::port::{HoldKind, child_path};
 use crate::{Client, ClientError};

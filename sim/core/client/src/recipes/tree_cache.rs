@@ -40,8 +40,8 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::retry::quorum_sync;
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use crate::port::child_path;
 use crate::{Client, ClientError, Either, WatchStream, Watched, select};

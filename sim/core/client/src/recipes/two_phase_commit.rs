@@ -40,9 +40,9 @@
 //! # });
 //! ```
 
-use crate::IntoPath;
 use super::logged_call::{logged, unspecified};
 use super::retry::{ensure_path, wait_for_read_write};
+use crate::IntoPath;
 use crate::bugs::BreakableRules;
 use crate::port::child_path;
 use crate::{Client, ClientError, Multi, Watch, Watched, select_all};

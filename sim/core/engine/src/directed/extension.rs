@@ -1,7 +1,6 @@
 //! The operations from which the `zabsim` crate builds its models and its strategies. They are
 //! functions, so that they add no method to the documented [`Sim`].
 
-use zabsim_client::Client;
 use super::process::ProcessHandle;
 use super::sim::Sim;
 use crate::record::test_record::TestCheck;
@@ -9,6 +8,7 @@ use crate::simulator::test_requests::TestRequest;
 use crate::spec::{Action, ProgramFault};
 use send_wrapper::SendWrapper;
 use std::time::Duration;
+use zabsim_client::Client;
 use zabsim_types::Time;
 
 /// Makes the run perform `check` when it has ended.

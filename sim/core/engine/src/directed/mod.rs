@@ -19,8 +19,8 @@ use send_wrapper::SendWrapper;
 use sim::Sim;
 use std::future::Future;
 use std::pin::Pin;
-use zabsim_types::{Time, diagnosis};
 use zabsim_types::run::Verdict;
+use zabsim_types::{Time, diagnosis};
 
 /// A directed test that has not started. It is `Send` even if the closure that created it is not.
 pub struct DirectedTest {
@@ -150,9 +150,9 @@ fn execute(
         }
         if simulator.clients.has_test_processes() {
             let watchdog = watchdog.as_ref();
-            let control = local
-                .filter(|_| !is_control)
-                .map(|create| move |until| control_run(create, (plan, first_seed), watchdog, until));
+            let control = local.filter(|_| !is_control).map(|create| {
+                move |until| control_run(create, (plan, first_seed), watchdog, until)
+            });
             holders = simulator.finish_processes(control.as_ref().map(|run| run as _));
         }
         if !simulator.control.is_halted() && simulator.faults.are_healed() {
@@ -218,7 +218,10 @@ fn control_run(
         ..plan.clone()
     };
     let code = TestCode::Local(create);
-    let options = RunOptions { watchdog: watchdog.map(Watchdog::for_control_run), ..RunOptions::default() };
+    let options = RunOptions {
+        watchdog: watchdog.map(Watchdog::for_control_run),
+        ..RunOptions::default()
+    };
     let (outcome, holders) = execute(code, (&plan, seed), None, options, true);
     (outcome.report.verdict == Verdict::Pass).then_some(holders)
 }

@@ -55,7 +55,12 @@ impl Sim {
 
     /// Starts a process. Unless `opens_session` is set, its client serves only for claims and clocks.
     #[track_caller]
-    pub(super) fn start_process<F, Fut>(&self, name: String, opens_session: bool, main: F) -> ProcessHandle
+    pub(super) fn start_process<F, Fut>(
+        &self,
+        name: String,
+        opens_session: bool,
+        main: F,
+    ) -> ProcessHandle
     where
         F: Fn(Client) -> Fut + 'static,
         Fut: Future<Output = Result> + 'static,

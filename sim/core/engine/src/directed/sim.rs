@@ -17,6 +17,11 @@ thread_local! {
     static CURRENT: RefCell<Option<TestChannel>> = const { RefCell::new(None) };
 }
 
+/// Whether the calling thread runs a test's simulation.
+pub fn is_in_simulation() -> bool {
+    CURRENT.with_borrow(Option::is_some)
+}
+
 /// A test's handle to the simulation. Clones refer to the same simulation.
 ///
 /// Servers are numbered from 1. A method that names another server fails the test.

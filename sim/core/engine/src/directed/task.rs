@@ -1,9 +1,9 @@
 //! Concurrent tasks and timeouts.
 
-use std::any::Any;
 use super::sim::Sim;
 use crate::simulator::test_requests::{ProcessEnd, ProcessExit, TestRequest};
 use send_wrapper::SendWrapper;
+use std::any::Any;
 use std::future::{Future, poll_fn};
 use std::io;
 use std::panic::Location;
@@ -101,11 +101,18 @@ fn error_in(result: &mut dyn Any) -> Option<Error> {
 impl<T> Task<T> {
     /// Returns a handle for `future`, and the future to spawn.
     #[track_caller]
-    fn of<F: Future<Output = T>>(sim: &Sim, future: F) -> (Task<T>, impl Future<Output = ()> + use<T, F>)
+    fn of<F: Future<Output = T>>(
+        sim: &Sim,
+        future: F,
+    ) -> (Task<T>, impl Future<Output = ()> + use<T, F>)
     where
         T: 'static,
     {
-        let (channel, client, place) = (sim.channel.clone(), sim.channel.current_client(), Location::caller());
+        let (channel, client, place) = (
+            sim.channel.clone(),
+            sim.channel.current_client(),
+            Location::caller(),
+        );
         let unclaimed = move |mut value: T| {
             if let Some(error) = error_in(&mut value) {
                 let end = ProcessEnd::failed_in_task(&error, place);

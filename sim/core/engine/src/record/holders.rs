@@ -122,7 +122,9 @@ impl Holders {
     /// Whether the programs that have held `resource` hold or have held another one again.
     pub(crate) fn has_other_claims(&self, resource: &Resource) -> bool {
         let mut others = self.resources.values();
-        others.any(|other| self.is_held_again(other) && !other.programs.is_disjoint(&resource.programs))
+        others.any(|other| {
+            self.is_held_again(other) && !other.programs.is_disjoint(&resource.programs)
+        })
     }
 
     /// Whether one claim on `resource` has lasted through the whole period in which it must be held.
@@ -133,7 +135,10 @@ impl Holders {
     /// Counts the resources that the programs of `resource` hold at the end. Faults can change which
     /// slots or terms those are.
     fn count_lasting(&self, resource: &Resource) -> usize {
-        let own = self.resources.values().filter(|other| !other.programs.is_disjoint(&resource.programs));
+        let own = self
+            .resources
+            .values()
+            .filter(|other| !other.programs.is_disjoint(&resource.programs));
         own.filter(|other| other.vacant_since() == NEVER).count()
     }
 
@@ -213,7 +218,12 @@ mod tests {
     #[test]
     fn another_slot_can_replace_a_vacant_one_whatever_its_name() {
         let control = run(&[("slot 0", 1, 999), ("slot 1", 1, 999)], true);
-        let faulty = |other, until| run(&[("slot 0", 1, 5), ("slot 1", 1, 999), (other, 6, until)], true);
+        let faulty = |other, until| {
+            run(
+                &[("slot 0", 1, 5), ("slot 1", 1, 999), (other, 6, until)],
+                true,
+            )
+        };
         for name in ["slot 2", "spare"] {
             assert!(!is_lost(&faulty(name, 999), &control));
             assert!(is_lost(&faulty(name, 101), &control));

@@ -1,9 +1,9 @@
 //! The facts about a test's run that are not part of its report.
 
-use zabsim_client::{Place, Sharing};
-use std::sync::Arc;
-use std::collections::BTreeMap;
 use crate::spec::Aim;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use zabsim_client::{Place, Sharing};
 use zabsim_types::Time;
 use zabsim_types::run::{CheckReport, Finding};
 
@@ -15,11 +15,7 @@ pub struct TestRecord {
     /// The faults that the run aimed at the processes, each with the time of its choice.
     pub aims: Vec<(Time, Aim)>,
     /// The time, the resource and the line of code of each claim.
-    pub claim_places: Vec<(
-        Time,
-        Arc<str>,
-        &'static std::panic::Location<'static>,
-    )>,
+    pub claim_places: Vec<(Time, Arc<str>, &'static std::panic::Location<'static>)>,
     /// The claims that are not exclusive, by their time, their resource and their holder.
     pub sharings: BTreeMap<(Time, Arc<str>, Arc<str>), Sharing>,
     /// The name of each client or of its process, in the order of their IDs.

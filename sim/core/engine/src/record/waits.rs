@@ -93,8 +93,11 @@ impl<'a> WaitTracker<'a> {
     fn add_history_event(&mut self, event: &'a HistoryEvent, is_own: bool) {
         match &event.kind {
             HistoryKind::Invoke { id, request } => {
-                if matches!(request, Op::Create { .. }) {
-                    self.creating.insert(*id);
+                match request {
+                    Op::Create { .. } => _ = self.creating.insert(*id),
+                    // The next creator may never get a response.
+                    Op::Delete { path, .. } => _ = self.creators.remove(path),
+                    _ => {}
                 }
                 if is_own {
                     self.pending.insert(*id, (event.time, request));
@@ -217,7 +220,8 @@ impl<'a> WaitTracker<'a> {
                 what: format!("has waited {what} {object} since {since}"),
                 blocker: Some(holder),
                 facts: Facts::of(object),
-                is_watch: false, is_polling: false,
+                is_watch: false,
+                is_polling: false,
             });
         }
         if let Some(streak) = self.failures
@@ -237,7 +241,9 @@ impl<'a> WaitTracker<'a> {
                 ),
                 blocker: self.describe_creator(op.path(), crashed, name),
                 facts: Facts::of(op),
-                is_watch: false, is_polling: error == ErrorCode::NodeExists && matches!(op, Op::Create { mode, .. } if mode.is_ephemeral()),
+                is_watch: false,
+                is_polling: error == ErrorCode::NodeExists
+                    && matches!(op, Op::Create { mode, .. } if mode.is_ephemeral()),
             });
         }
         if let Some((since, pending)) = self
@@ -254,7 +260,8 @@ impl<'a> WaitTracker<'a> {
                 ),
                 blocker: None,
                 facts: Facts::of(pending),
-                is_watch: false, is_polling: false,
+                is_watch: false,
+                is_polling: false,
             });
         }
         let (path, since) = self.watched.in_order().max_by_key(|(_, since)| **since)?;
@@ -263,7 +270,8 @@ impl<'a> WaitTracker<'a> {
             what: format!("has waited for a watch event on {path} since {since}"),
             blocker: self.describe_creator(Some(path), crashed, name),
             facts: Facts::of(path),
-            is_watch: true, is_polling: false,
+            is_watch: true,
+            is_polling: false,
         })
     }
 

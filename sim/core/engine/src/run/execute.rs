@@ -1,10 +1,10 @@
 //! Creates a simulation on its own thread, drives it, and concludes it.
 
-use super::watchdog::Watchdog;
 use super::options::{RunOptions, executor};
 use super::outcome::RunOutcome;
 use super::phases::run_phases;
 use super::report::conclude;
+use super::watchdog::Watchdog;
 use crate::environment::program::Program;
 use crate::environment::server_process::Software;
 use crate::environment::software::{BuiltInSoftware, PlaceholderSoftware};

@@ -32,6 +32,6 @@ pub use execute::{run, simulate};
 #[cfg(test)]
 pub(crate) use options::executor;
 pub use options::{RunOptions, Runtime};
-pub use watchdog::Watchdog;
 pub use outcome::{NOT_EXERCISED, RunOutcome, Trace};
 pub use phases::finish;
+pub use watchdog::Watchdog;

@@ -1,7 +1,7 @@
 //! The options of one execution of a run, which are not part of its plan.
 
-use super::watchdog::Watchdog;
 use super::extension::Extension;
+use super::watchdog::Watchdog;
 #[cfg(feature = "madsim")]
 use crate::environment::executor::Madsim;
 use crate::environment::executor::{Bare, Executor};

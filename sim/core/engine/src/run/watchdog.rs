@@ -44,19 +44,30 @@ struct Watched {
 impl Watchdog {
     /// Returns a watchdog whose message starts with `heading`, and ends with `command`.
     pub fn new(heading: String, command: String) -> Watchdog {
-        Watchdog { heading, command, run: Arc::default() }
+        Watchdog {
+            heading,
+            command,
+            run: Arc::default(),
+        }
     }
 
     /// Returns a watchdog for the control run of the same seed.
     pub(crate) fn for_control_run(&self) -> Watchdog {
-        Watchdog::new(format!("{}, without its faults", self.heading), self.command.clone())
+        Watchdog::new(
+            format!("{}, without its faults", self.heading),
+            self.command.clone(),
+        )
     }
 
     /// Starts to watch the calling thread.
     pub(crate) fn attach(&self, steps: StepCounter, channel: TestChannel) {
         let stat = std::fs::read_link("/proc/thread-self").ok();
         let stat = stat.map(|thread| Path::new("/proc").join(thread).join("stat"));
-        self.run.get_or_init(|| Watched { steps, channel, stat });
+        self.run.get_or_init(|| Watched {
+            steps,
+            channel,
+            stat,
+        });
     }
 
     /// Returns when the sender of `end` is dropped, or exits.
@@ -68,8 +79,14 @@ impl Watchdog {
             if std::mem::replace(&mut poll, running) != running {
                 (blocked_s, first_ticks) = (0, None);
             }
-            let Some((_, process)) = running else { continue };
-            let (is_blocked, ticks) = run.stat.as_deref().and_then(thread_state).unwrap_or((true, 0));
+            let Some((_, process)) = running else {
+                continue;
+            };
+            let (is_blocked, ticks) = run
+                .stat
+                .as_deref()
+                .and_then(thread_state)
+                .unwrap_or((true, 0));
             blocked_s += u64::from(is_blocked);
             let busy_s = (ticks - *first_ticks.get_or_insert(ticks)) / TICKS_PER_SECOND;
             if blocked_s + busy_s >= POLL_SECONDS_MAX {
@@ -79,9 +96,15 @@ impl Watchdog {
     }
 
     fn fail(&self, run: &Watched, process: u32, is_busy: bool) -> ! {
-        let who = run.channel.name_of(process).unwrap_or("a task of the test".into());
+        let who = run
+            .channel
+            .name_of(process)
+            .unwrap_or("a task of the test".into());
         let (what, hint) = match is_busy {
-            true => ("computed", "look for a loop whose `await` is always ready, such as a receive from a closed channel"),
+            true => (
+                "computed",
+                "look for a loop whose `await` is always ready, such as a receive from a closed channel",
+            ),
             false => (
                 "blocked its thread",
                 "look for a blocking call, or a `std::sync::Mutex` that is held across an `await`; a \

@@ -9,7 +9,7 @@
 pub enum WarningKind {
     /// A scripted fault was skipped, or found nothing to act on.
     IdleFault,
-    /// A program has loaded an assertion SDK, but evaluated no assertion.
+    /// A program has loaded an assertion SDK, but evaluated no assertion and declares no other property.
     IdleSdk,
     /// A line that would start a claim has no newline.
     UnfinishedClaim,

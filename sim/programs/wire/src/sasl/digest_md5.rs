@@ -90,7 +90,14 @@ impl Response {
             return Err(SaslProblem::UnknownUser(user));
         };
         let nonces = (nonce.as_bytes(), client_nonce);
-        let proof = |method: &[u8]| proof((&user, password), nonces, self.get("authzid"), (method, uri));
+        let proof = |method: &[u8]| {
+            proof(
+                (&user, password),
+                nonces,
+                self.get("authzid"),
+                (method, uri),
+            )
+        };
         match require("response")? == proof(b"AUTHENTICATE").as_bytes() {
             true => Ok((user.clone(), format!("rspauth={}", proof(b"")).into_bytes())),
             false => Err(SaslProblem::WrongPassword(user)),
@@ -100,11 +107,23 @@ impl Response {
 
 /// Returns a client's response to `challenge`, and the confirmation that proves that the server
 /// knows the password. `None` if the challenge is malformed. `nonce` must be random.
-pub fn respond(challenge: &[u8], user: &str, password: &str, nonce: u128) -> Option<(Vec<u8>, Vec<u8>)> {
+pub fn respond(
+    challenge: &[u8],
+    user: &str,
+    password: &str,
+    nonce: u128,
+) -> Option<(Vec<u8>, Vec<u8>)> {
     let (challenge, own_nonce) = (Response::parse(challenge)?, format!("{nonce:032x}"));
     let server_nonce = challenge.get("nonce")?;
     let nonces = (server_nonce, own_nonce.as_bytes());
-    let proof = |method: &[u8]| proof((user, password), nonces, None, (method, DIGEST_URI.as_bytes()));
+    let proof = |method: &[u8]| {
+        proof(
+            (user, password),
+            nonces,
+            None,
+            (method, DIGEST_URI.as_bytes()),
+        )
+    };
     let escape = |text: &str| text.replace('\\', r"\\").replace('"', r#"\""#);
     let response = format!(
         r#"charset=utf-8,username="{}",realm="{REALM}",nonce="{}",nc=00000001,cnonce="{own_nonce}",digest-uri="{DIGEST_URI}",response={},qop=auth"#,
@@ -112,7 +131,10 @@ pub fn respond(challenge: &[u8], user: &str, password: &str, nonce: u128) -> Opt
         escape(str::from_utf8(server_nonce).ok()?),
         proof(b"AUTHENTICATE")
     );
-    Some((response.into_bytes(), format!("rspauth={}", proof(b"")).into_bytes()))
+    Some((
+        response.into_bytes(),
+        format!("rspauth={}", proof(b"")).into_bytes(),
+    ))
 }
 
 /// Computes the `response-value` of RFC 2831, section 2.1.2.1.
@@ -126,7 +148,14 @@ fn proof(
     let mut a1: Vec<&[u8]> = vec![&secret, nonce, client_nonce];
     a1.extend(authzid);
     let (a1, a2) = (hex(md5(&a1)), hex(md5(&[method, uri])));
-    hex(md5(&[a1.as_bytes(), nonce, b"00000001", client_nonce, b"auth", a2.as_bytes()]))
+    hex(md5(&[
+        a1.as_bytes(),
+        nonce,
+        b"00000001",
+        client_nonce,
+        b"auth",
+        a2.as_bytes(),
+    ]))
 }
 
 /// Splits a quoted or plain value from the start of `text`. Returns the value and the remaining

@@ -42,11 +42,12 @@ fn a_printed_script_reproduces_the_failure_and_is_reused() {
         "{script}"
     );
 
-    // A later failure, as under proptest, is run, recorded, and tried with the same script.
+    // A later failure, as under proptest, is run, repeated, recorded, tried with the same
+    // script, and traced.
     runs.store(0, Relaxed);
     let seed = between(&message, "seed ", ":").parse().expect("a seed");
     assert!(failure(|| disturbed().check([seed], test)).contains(script));
-    assert_eq!(runs.load(Relaxed), 3);
+    assert_eq!(runs.load(Relaxed), 5);
 
     let saved = Path::new(between(&message, "zabsim explain ", "\n"));
     let record = store::read_record(&saved.join(SCRIPT_FILE)).expect("a record");

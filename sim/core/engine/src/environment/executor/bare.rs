@@ -69,7 +69,8 @@ impl Executor for Bare {
     fn freeze(&mut self, process: u32, _closes_connections: bool) {
         self.set_paused(process, false);
         let own = self.tasks.iter_mut().filter(|task| task.process == process);
-        self.frozen.extend(own.filter_map(|task| task.future.take()));
+        self.frozen
+            .extend(own.filter_map(|task| task.future.take()));
     }
 
     fn was_woken_from_outside(&self) -> bool {

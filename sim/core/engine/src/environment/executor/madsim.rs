@@ -161,7 +161,8 @@ impl Madsim {
         let managed = Arc::strong_count(&self.managed) - 1;
         // A timer can restart a node of the test's own, and so spawn a task at any time.
         let metrics = self.runtime.handle().metrics();
-        self.has_unmanaged_tasks = metrics.num_nodes() > self.own_node_count || metrics.num_tasks() > managed;
+        self.has_unmanaged_tasks =
+            metrics.num_nodes() > self.own_node_count || metrics.num_tasks() > managed;
         result.map_err(|message| self.panic = Some(message)).ok()
     }
 
@@ -250,7 +251,11 @@ impl Executor for Madsim {
     fn spawn(&mut self, process: u32, future: BoxFuture) {
         let node = self.node(process);
         let task_waker = self.run_queue.add_task(self.tasks.len());
-        let permit = Arc::new(Mutex::new(Permit { program: Some(future), granted: false, waker: None }));
+        let permit = Arc::new(Mutex::new(Permit {
+            program: Some(future),
+            granted: false,
+            waker: None,
+        }));
         node.spawn(Managed {
             waker: task_waker.waker(),
             permit: permit.clone(),

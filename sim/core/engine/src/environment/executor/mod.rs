@@ -156,7 +156,9 @@ pub(crate) fn with_seeded_select<T>(seed: u64, run: impl FnOnce() -> T) -> (T, b
     let runtime = Builder::new_current_thread().rng_seed(seed).build();
     let runtime = runtime.expect("a runtime without I/O needs no resources");
     // The handle, unlike the runtime, does not defer the wake-up of a task that yields.
-    let result = runtime.handle().block_on(tokio::task::unconstrained(async { run() }));
+    let result = runtime
+        .handle()
+        .block_on(tokio::task::unconstrained(async { run() }));
     (result, runtime.metrics().num_alive_tasks() > 0)
 }
 
@@ -200,6 +202,9 @@ struct Shared {
     steps: AtomicU64,
     /// Whether a task has ended since the last call of `take_ended`.
     has_ended: AtomicBool,
+    task_count: AtomicU64,
+    /// The numbers of the tasks that have ended since the last call of `take_ended_tasks`.
+    ended_tasks: Mutex<Vec<u64>>,
     /// Whether the executor has control, and not the simulator.
     is_in_executor: AtomicBool,
     /// The process whose guarded task is being polled, or [`TEST_PROCESS`] if none is.
@@ -235,6 +240,23 @@ impl StepCounter {
     pub(crate) fn running(&self) -> Option<(u64, u32)> {
         let polled = self.0.polled.load(Ordering::Relaxed);
         (self.0.is_in_executor.load(Ordering::Relaxed)).then(|| (self.current_step(), polled))
+    }
+
+    /// Returns the number that the next guarded task gets.
+    pub(crate) fn next_task(&self) -> u64 {
+        self.0.task_count.load(Ordering::Relaxed)
+    }
+
+    /// Returns the numbers of the tasks that have ended since the last call, in ascending order.
+    pub(crate) fn take_ended_tasks(&self) -> Vec<u64> {
+        let mut ended = self
+            .0
+            .ended_tasks
+            .lock()
+            .map(|mut ended| std::mem::take(&mut *ended))
+            .unwrap_or_default();
+        ended.sort_unstable();
+        ended
     }
 
     /// Returns whether any task has ended since the last call.
@@ -282,10 +304,15 @@ impl Outcome {
 
 /// Wraps a program so that a panic or a busy loop ends only that program and is recorded in its
 /// [`Outcome`]. Otherwise a panic would unwind the simulator, and a busy loop would hang it.
-pub(crate) fn guarded(program: BoxFuture, process: u32, step_counter: &StepCounter) -> (BoxFuture, Outcome) {
+pub(crate) fn guarded(
+    program: BoxFuture,
+    process: u32,
+    step_counter: &StepCounter,
+) -> (BoxFuture, Outcome) {
     let outcome = Outcome::default();
     let guarded = Guarded {
         program: Some(program),
+        number: step_counter.0.task_count.fetch_add(1, Ordering::Relaxed),
         process,
         outcome: outcome.clone(),
         step_counter: step_counter.clone(),
@@ -299,6 +326,7 @@ pub(crate) fn guarded(program: BoxFuture, process: u32, step_counter: &StepCount
 struct Guarded {
     /// `None` once the program has ended.
     program: Option<BoxFuture>,
+    number: u64,
     process: u32,
     outcome: Outcome,
     step_counter: StepCounter,
@@ -308,14 +336,24 @@ struct Guarded {
     polls: u32,
 }
 
+impl Guarded {
+    fn record(&self, end: TaskEnd) {
+        if let (Ok(mut slot), Ok(mut ended)) = (
+            self.outcome.0.lock(),
+            self.step_counter.0.ended_tasks.lock(),
+        ) {
+            *slot = Some(end);
+            ended.push(self.number);
+        }
+    }
+}
+
 impl Drop for Guarded {
     /// Records a panic of the program's destructors, at which madsim would abort the process.
     fn drop(&mut self) {
         let program = self.program.take();
-        if let Err(message) = panics::caught(AssertUnwindSafe(|| drop(program)))
-            && let Ok(mut slot) = self.outcome.0.lock()
-        {
-            *slot = Some(TaskEnd::Panicked(message));
+        if let Err(message) = panics::caught(AssertUnwindSafe(|| drop(program))) {
+            self.record(TaskEnd::Panicked(message));
         }
     }
 }
@@ -335,23 +373,27 @@ impl Future for Guarded {
         let Some(program) = this.program.as_mut() else {
             return Poll::Ready(());
         };
-        this.step_counter.0.polled.store(this.process, Ordering::Relaxed);
+        this.step_counter
+            .0
+            .polled
+            .store(this.process, Ordering::Relaxed);
         let polled = match livelock {
             true => Ok(Poll::Ready(TaskEnd::Livelocked)),
             false => panics::caught(AssertUnwindSafe(|| {
                 program.as_mut().poll(context).map(|()| TaskEnd::Returned)
             })),
         };
-        self.step_counter.0.polled.store(TEST_PROCESS, Ordering::Relaxed);
+        self.step_counter
+            .0
+            .polled
+            .store(TEST_PROCESS, Ordering::Relaxed);
         let end = match polled {
             Ok(Poll::Pending) => return Poll::Pending,
             Ok(Poll::Ready(end)) => end,
             Err(message) => TaskEnd::Panicked(message),
         };
         self.program = None;
-        if let Ok(mut slot) = self.outcome.0.lock() {
-            *slot = Some(end);
-        }
+        self.record(end);
         self.step_counter.0.has_ended.store(true, Ordering::Relaxed);
         Poll::Ready(())
     }
@@ -465,7 +507,10 @@ mod tests {
             executor.freeze(1, false);
             open_gate(&gate);
             executor.run_until_idle();
-            assert_eq!((log.lock().unwrap().len(), Arc::strong_count(&gate)), (0, 2));
+            assert_eq!(
+                (log.lock().unwrap().len(), Arc::strong_count(&gate)),
+                (0, 2)
+            );
             drop(executor);
             assert_eq!(Arc::strong_count(&gate), 1);
         }

@@ -112,7 +112,11 @@ impl Wake for TaskWaker {
 
     fn wake_by_ref(self: &Arc<Self>) {
         if !RUNS_TASKS.get() {
-            return self.run_queue.0.was_woken_from_outside.store(true, Ordering::Relaxed);
+            return self
+                .run_queue
+                .0
+                .was_woken_from_outside
+                .store(true, Ordering::Relaxed);
         }
         if !self.queued.swap(true, Ordering::Relaxed)
             && let Ok(mut run_queue) = self.run_queue.0.tasks.lock()

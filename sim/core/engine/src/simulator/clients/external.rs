@@ -5,8 +5,8 @@
 mod connections;
 mod raw;
 
-use super::test_requests::Mailbox;
 use super::Clients;
+use super::test_requests::Mailbox;
 use crate::environment::client_process::{ClientProcess, ExternalClient};
 use crate::environment::external::{
     ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, Injected, RecordedInputs,
@@ -155,7 +155,9 @@ impl External {
 impl Clients {
     /// Whether the run accepts external clients.
     pub fn accept_external(&self) -> bool {
-        self.external.as_ref().is_some_and(|external| !external.is_raw)
+        self.external
+            .as_ref()
+            .is_some_and(|external| !external.is_raw)
     }
 
     /// The inputs that external clients have supplied so far.

@@ -29,7 +29,7 @@ use program_events::ProgramProcess;
 use std::ops::Deref;
 use test_driver::TestDriver;
 use test_processes::TestProcesses;
-use zabsim_client::ReadyList;
+use zabsim_client::{ReadyList, SharedClock};
 use zabsim_types::SessionId;
 
 /// The state of all clients. Other subsystems can read the processes as a slice, but can change
@@ -43,6 +43,8 @@ pub struct Clients {
     /// Advances with each event, so that a task that keeps waking itself within one event can be
     /// detected.
     step_counter: StepCounter,
+    /// The clock of the clients that are neither crashed nor paused.
+    clock: SharedClock,
     /// Set at the heal, to ask the clients' programs to finish.
     stopping: Stopping,
     /// The progress of scripted operations, shared with programs.
@@ -97,6 +99,7 @@ impl Clients {
             executor,
             has_runnable_tasks: false,
             step_counter: StepCounter::default(),
+            clock: SharedClock::default(),
             stopping: Stopping::default(),
             scripted: ScriptedOps::default(),
             ops_due: 0,

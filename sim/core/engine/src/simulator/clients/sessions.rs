@@ -392,6 +392,7 @@ impl ClientContext<'_> {
                 .end_client_search(self.now, self.clients, client);
         }
         self.clients.processes[client].pause_count += 1;
+        self.clients[client].port.follow(None);
         self.observer()
             .record(actor_of(client), &Entry::Process(ProcessEvent::Pauses));
     }
@@ -575,7 +576,9 @@ impl Simulator {
             }
             self.clients.update_test_clocks(self.now);
             let clients = &mut self.clients;
-            clients.step_counter.in_executor(|| clients.executor.run_until_idle());
+            clients
+                .step_counter
+                .in_executor(|| clients.executor.run_until_idle());
             if cfg!(feature = "madsim")
                 && let Some(message) = self.clients.executor.panic()
             {
@@ -654,7 +657,10 @@ impl Simulator {
             } => {
                 let place = self.clients[client].port.place_of_claim(&what);
                 let sharing = place.map_or(Sharing::Exclusive, |(_, sharing)| sharing);
-                let who = self.clients.claimant_of(client).filter(|_| sharing != Sharing::Exclusive);
+                let who = self
+                    .clients
+                    .claimant_of(client)
+                    .filter(|_| sharing != Sharing::Exclusive);
                 if let Some((test, (place, _))) = self.clients.test_driver.as_mut().zip(place) {
                     (test.record.claim_places).push((self.now, what.clone(), place));
                     let key = who.map(|who| (self.now, what.clone(), claimant_name(&who)));
@@ -719,6 +725,9 @@ impl Simulator {
         assert!(process.pause_count > 0, "c{} is not paused", process.id.0);
         process.pause_count -= 1;
         if process.pause_count == 0 {
+            process
+                .port
+                .follow(process.alive.then_some(&self.clients.clock));
             self.clients
                 .end_unaware_span(self.now, &Claimant::Client(client));
             self.clients

@@ -62,6 +62,7 @@ impl ClientContext<'_> {
         .with_frame_bytes_max(self.plan.ensemble.rules.frame_bytes_max)
         .with_first_xid(self.plan.ensemble.first_xid);
         let port = Port::new(guid_seed);
+        port.follow(Some(&self.clients.clock));
         port.set_injected_bugs(self.plan.bugs);
         port.call_by(&self.clients.with_commands, client as u32);
         let id = ProcessId(client as u32 + 1);
@@ -106,7 +107,11 @@ impl Simulator {
 
     /// Starts `future` as the client's program and runs it until it blocks.
     fn spawn(&mut self, client: usize, future: BoxFuture) {
-        let (future, outcome) = guarded(future, self.clients[client].id.0, &self.clients.step_counter);
+        let (future, outcome) = guarded(
+            future,
+            self.clients[client].id.0,
+            &self.clients.step_counter,
+        );
         self.clients.processes[client].program = Some(outcome);
         let process = self.clients[client].id.0;
         self.clients[client].port.set_now(self.now);

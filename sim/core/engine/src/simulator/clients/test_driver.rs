@@ -15,14 +15,15 @@ use crate::simulator::control::Control;
 use crate::simulator::faults::Faults;
 use crate::simulator::servers::Servers;
 use crate::simulator::{ClientContext, Ending, Simulator};
+use std::collections::BTreeMap;
 use zabsim_client::{Activity, WallClock};
 use zabsim_types::{Time, diagnosis};
 
 /// The simulator's state for a running test.
 pub(super) struct TestDriver {
     pub(super) channel: TestChannel,
-    /// The test's body and its other tasks, until they have ended.
-    tasks: Vec<TestTask>,
+    /// The test's body and its other tasks by their numbers, until they have ended.
+    tasks: BTreeMap<u64, TestTask>,
     /// The IDs of the requests that are waiting for an established leader.
     leader_requests: Vec<u32>,
     /// The IDs of the requests that are waiting for the end of the faults.
@@ -70,7 +71,7 @@ impl TestDriver {
 
     /// Forgets the tasks of a process, which the executor has dropped.
     pub(super) fn forget_tasks(&mut self, process: usize) {
-        self.tasks.retain(|task| task.process != Some(process));
+        self.tasks.retain(|_, task| task.process != Some(process));
     }
 }
 
@@ -87,12 +88,16 @@ impl Clients {
         spawned_at: Caller,
     ) -> Outcome {
         let number = process.map_or(TEST_PROCESS, executor_process);
+        let task = self.step_counter.next_task();
         let (future, outcome) = guarded(future, number, &self.step_counter);
-        self.test_driver().tasks.push(TestTask {
-            outcome: outcome.clone(),
-            process,
-            spawned_at,
-        });
+        self.test_driver().tasks.insert(
+            task,
+            TestTask {
+                outcome: outcome.clone(),
+                process,
+                spawned_at,
+            },
+        );
         self.executor.spawn(number, future);
         self.has_runnable_tasks = true;
         outcome
@@ -100,12 +105,13 @@ impl Clients {
 
     /// Halts the run if a task of the test has panicked or spins.
     pub(super) fn check_test_tasks(&mut self, now: Time, control: &mut Control) {
+        let ended = self.step_counter.take_ended_tasks();
         let Some(test_driver) = &mut self.test_driver else {
             return;
         };
-        for task in test_driver
-            .tasks
-            .extract_if(.., |task| task.outcome.ended())
+        for task in ended
+            .iter()
+            .filter_map(|number| test_driver.tasks.remove(number))
         {
             let who = (task.process).map_or("the test", |index| self.programs[index].name());
             if let Some(message) = task.outcome.take_panic() {
@@ -127,7 +133,7 @@ impl Clients {
     pub(in crate::simulator) fn describe_abandoned_tasks(&self) -> Option<String> {
         let crashed = (self.iter()).filter(|client| !client.alive && client.owner().is_none());
         let crashed = Vec::from_iter(crashed.map(|client| client.name())).join(" and ");
-        let tasks = self.test_driver.as_ref()?.tasks.iter();
+        let tasks = self.test_driver.as_ref()?.tasks.values();
         let places = tasks
             .filter(|task| task.process.is_none())
             .filter_map(|task| task.spawned_at);
@@ -158,7 +164,8 @@ impl Clients {
             let is_running = client.alive && !self.is_retired(index);
             places.retain(|place| is_running || place.activity == Activity::LostRequest);
             let name = self.client_name(client.id);
-            (self.test_driver().record.places).extend(places.into_iter().map(|place| (name.clone(), place)));
+            (self.test_driver().record.places)
+                .extend(places.into_iter().map(|place| (name.clone(), place)));
         }
     }
 
@@ -168,12 +175,25 @@ impl Clients {
             self.keep_places();
         }
         let Some(driver) = &mut self.test_driver else {
-            return TestRecord { has_planned_faults: faults.has_planned_fired(), ..TestRecord::default() };
+            return TestRecord {
+                has_planned_faults: faults.has_planned_fired(),
+                ..TestRecord::default()
+            };
         };
-        let (mut record, marks) = (std::mem::take(&mut driver.record), driver.channel.take_marks());
-        record.has_peer_traffic = self.executor.nodes().is_some_and(|nodes| nodes.has_traffic());
+        let (mut record, marks) = (
+            std::mem::take(&mut driver.record),
+            driver.channel.take_marks(),
+        );
+        record.has_peer_traffic = self
+            .executor
+            .nodes()
+            .is_some_and(|nodes| nodes.has_traffic());
         record.client_names = Vec::from_iter(self.iter().map(|client| self.client_name(client.id)));
-        TestRecord { has_planned_faults: faults.has_planned_fired(), marks, ..record }
+        TestRecord {
+            has_planned_faults: faults.has_planned_fired(),
+            marks,
+            ..record
+        }
     }
 
     /// Performs the checks of the test's own code.
@@ -262,7 +282,7 @@ impl Simulator {
         channel.attach(self.clients.executor.current_process());
         self.clients.test_driver = Some(TestDriver {
             channel,
-            tasks: Vec::new(),
+            tasks: BTreeMap::new(),
             leader_requests: Vec::new(),
             heal_requests: Vec::new(),
             requested_fault_count: 0,
@@ -315,7 +335,9 @@ impl Simulator {
     fn handle_request(&mut self, channel: &TestChannel, request_id: u32, request: TestRequest) {
         let response = match request {
             // The process has crashed or exited since it made the request.
-            TestRequest::Client(Some(index)) | TestRequest::Spawn(_, Some(index), _) | TestRequest::Connect(_, Some(index), _)
+            TestRequest::Client(Some(index))
+            | TestRequest::Spawn(_, Some(index), _)
+            | TestRequest::Connect(_, Some(index), _)
                 if !self.clients.is_process_running(index) =>
             {
                 return;
@@ -393,4 +415,3 @@ impl Simulator {
         self.clients.has_runnable_tasks = true;
     }
 }
-

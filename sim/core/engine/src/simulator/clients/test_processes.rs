@@ -9,7 +9,6 @@ mod ending;
 mod nodes;
 mod sites;
 
-use zabsim_client::WallClock;
 use super::claims::Claimant;
 use super::program_events::ProgramProcess;
 use super::test_requests::{ProcessCode, ProcessEnd, ProcessExit, executor_process};
@@ -24,6 +23,7 @@ use crate::spec::{Unsynced, process_address};
 use nodes::{BlockedPath, NodeFaults};
 use sites::Aiming;
 use std::sync::Arc;
+use zabsim_client::WallClock;
 use zabsim_types::run::Topic;
 use zabsim_types::timeline::TimelineEvent;
 use zabsim_types::{Op, ProgramId, Time};
@@ -89,7 +89,9 @@ impl Clients {
     pub(super) fn is_retired(&self, client: usize) -> bool {
         let all = &self.test_processes.all;
         // The client of a raw connection has no code of its own, and a later start can reuse it.
-        let process = self[client].test_process.filter(|_| self[client].external.is_none());
+        let process = self[client]
+            .test_process
+            .filter(|_| self[client].external.is_none());
         process.is_some_and(|index| !all[index].clients.contains(&client))
     }
 
@@ -102,7 +104,13 @@ impl Clients {
     }
 
     /// Stops the tasks of a process. Their destructors run unless it has a `crash` of this kind.
-    fn stop_tasks(&mut self, now: Time, control: &mut Control, index: usize, crash: Option<Termination>) {
+    fn stop_tasks(
+        &mut self,
+        now: Time,
+        control: &mut Control,
+        index: usize,
+        crash: Option<Termination>,
+    ) {
         let process = executor_process(index);
         self.step_counter.in_executor(|| match crash {
             Some(kind) => self.executor.freeze(process, kind != Termination::Machine),
@@ -122,11 +130,15 @@ impl Clients {
                 process.drifts_by = Some(injection);
                 process.wall_clock.drift(now, ppm);
             }
-            HostOrder::Restore { injection } if process.drifts_by == Some(injection) => process.wall_clock.drift(now, 0),
+            HostOrder::Restore { injection } if process.drifts_by == Some(injection) => {
+                process.wall_clock.drift(now, 0)
+            }
             _ => return,
         }
         for client in &process.clients {
-            self.processes[*client].port.set_wall_clock(process.wall_clock);
+            self.processes[*client]
+                .port
+                .set_wall_clock(process.wall_clock);
         }
     }
 
@@ -226,7 +238,10 @@ impl Simulator {
             self.clients.observe_process_start(&self.faults, index);
             let client = self.client_context().new_test_client(Some(index));
             let client = self.clients[client].port.client();
-            self.clients.test_driver().channel.set_client(index, client.clone());
+            self.clients
+                .test_driver()
+                .channel
+                .set_client(index, client.clone());
             let main = (self.clients.process(index).code)(client);
             self.clients.spawn_test_task(main, Some(index), None);
         }
@@ -256,13 +271,15 @@ impl Simulator {
                 self.client_context().terminate_client(client, termination);
             }
         }
-        self.clients.stop_tasks(self.now, &mut self.control, index, Some(termination));
+        self.clients
+            .stop_tasks(self.now, &mut self.control, index, Some(termination));
         self.retire_clients(index);
     }
 
     /// Drops the tasks of a process, lets their destructors run, and closes its sessions.
     fn exit_process(&mut self, index: usize) {
-        self.clients.stop_tasks(self.now, &mut self.control, index, None);
+        self.clients
+            .stop_tasks(self.now, &mut self.control, index, None);
         for client in self.clients.process(index).clients.clone() {
             let handle = self.clients[client].port.client();
             if !handle.state().is_over() {
@@ -303,10 +320,14 @@ impl Simulator {
     pub(super) fn handle_process_exits(&mut self) {
         for ProcessExit { client, end } in self.clients.test_driver().channel.take_exits() {
             let Some(client) = client else {
-                if let ProcessEnd::Failed { message, is_transient } = end
+                if let ProcessEnd::Failed {
+                    message,
+                    is_transient,
+                } = end
                     && !(is_transient && self.faults.has_any_fired())
                 {
-                    self.client_context().fail_test(&format!("the test returned an error: {message}"));
+                    self.client_context()
+                        .fail_test(&format!("the test returned an error: {message}"));
                 }
                 continue;
             };
@@ -349,7 +370,8 @@ impl Simulator {
                     );
                 }
                 ProcessEnd::Failed { message, .. } => {
-                    self.clients.test_driver().record.has_unexplained_error = self.faults.has_any_fired();
+                    self.clients.test_driver().record.has_unexplained_error =
+                        self.faults.has_any_fired();
                     self.client_context()
                         .fail_test(&format!("{name} returned an error: {message}"));
                 }

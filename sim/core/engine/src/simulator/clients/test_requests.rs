@@ -84,21 +84,33 @@ impl ProcessEnd {
     /// Describes the end of a main task with `error`. A fault can cause it if it, or one of its
     /// sources, is an I/O error, a timeout, or the loss of a connection or a session.
     pub(crate) fn failed(error: &Error) -> ProcessEnd {
-        ProcessEnd::Failed { message: error.to_string(), is_transient: is_transient(error) }
+        ProcessEnd::Failed {
+            message: error.to_string(),
+            is_transient: is_transient(error),
+        }
     }
 
     /// Like [`ProcessEnd::failed`], for a detached task that was spawned at `place`.
     pub(crate) fn failed_in_task(error: &Error, place: &Location<'_>) -> ProcessEnd {
-        let text = error.chain().next().map(ToString::to_string).unwrap_or_default();
+        let text = error
+            .chain()
+            .next()
+            .map(ToString::to_string)
+            .unwrap_or_default();
         ProcessEnd::Failed {
-            message: format!("{text}, in a detached task ({}:{})", place.file(), place.line()),
+            message: format!(
+                "{text}, in a detached task ({}:{})",
+                place.file(),
+                place.line()
+            ),
             is_transient: is_transient(error),
         }
     }
 }
 
 fn is_transient(error: &Error) -> bool {
-    (error.chain()).any(|error| error.is::<ContactLost>() || error.is::<std::io::Error>() || is_timeout(error))
+    (error.chain())
+        .any(|error| error.is::<ContactLost>() || error.is::<std::io::Error>() || is_timeout(error))
 }
 
 /// The end of a main task, or the failure of a detached one.
@@ -352,7 +364,9 @@ impl Future for PendingRequest {
                 Poll::Ready(response)
             }
             None => {
-                inner.wakers.insert(this.request_id, context.waker().clone());
+                inner
+                    .wakers
+                    .insert(this.request_id, context.waker().clone());
                 Poll::Pending
             }
         }

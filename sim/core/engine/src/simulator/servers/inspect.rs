@@ -19,7 +19,9 @@ const SYSTEM_NODES: usize = 4;
 /// Returns the address of the program that owns `client`, or `None` if no program does.
 fn address_of(client: &ClientProcess) -> Option<Ipv4Addr> {
     let program = client.external.as_ref()?.program;
-    program.filter(|_| client.test_process.is_none()).map(program_address)
+    program
+        .filter(|_| client.test_process.is_none())
+        .map(program_address)
 }
 
 impl Servers {

@@ -31,22 +31,33 @@ fn now() -> Instant {
 impl Timer {
     /// Returns a timer that never fires.
     pub fn never() -> Timer {
-        Timer { sleep: None, period: None }
+        Timer {
+            sleep: None,
+            period: None,
+        }
     }
 
     /// Returns a timer that fires at `deadline`.
     pub fn at(deadline: Instant) -> Timer {
-        Timer { sleep: Some(Box::pin(sleep_until(deadline))), period: None }
+        Timer {
+            sleep: Some(Box::pin(sleep_until(deadline))),
+            period: None,
+        }
     }
 
     /// Returns a timer that fires after `duration`.
     pub fn after(duration: Duration) -> Timer {
-        now().checked_add(duration).map_or_else(Timer::never, Timer::at)
+        now()
+            .checked_add(duration)
+            .map_or_else(Timer::never, Timer::at)
     }
 
     /// Returns a timer that fires after each `period`.
     pub fn interval(period: Duration) -> Timer {
-        Timer { period: Some(period), ..Timer::after(period) }
+        Timer {
+            period: Some(period),
+            ..Timer::after(period)
+        }
     }
 }
 

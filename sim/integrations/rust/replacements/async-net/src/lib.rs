@@ -34,7 +34,10 @@ impl TcpStream {
     /// # Panics
     /// If `host` is not the name of a server.
     pub async fn connect((host, _port): (&str, u16)) -> io::Result<TcpStream> {
-        let Some(server) = host.strip_prefix('s').and_then(|number| number.parse().ok()) else {
+        let Some(server) = host
+            .strip_prefix('s')
+            .and_then(|number| number.parse().ok())
+        else {
             panic!(
                 "the service connects to {host:?}, which is not a simulated server\n\
                  hint: give it the connection string `zabsim_bridge::SERVERS`"
@@ -44,7 +47,11 @@ impl TcpStream {
         if connection.is_closed() {
             return Err(io::ErrorKind::ConnectionRefused.into());
         }
-        Ok(TcpStream { codec: ServerConnection::new(Limits::default()), connection, reader: None })
+        Ok(TcpStream {
+            codec: ServerConnection::new(Limits::default()),
+            connection,
+            reader: None,
+        })
     }
 
     /// Sends the frames that the codec has decoded.
@@ -70,7 +77,11 @@ impl fmt::Debug for TcpStream {
 }
 
 impl AsyncRead for TcpStream {
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut [u8],
+    ) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
         this.reader = Some(cx.waker().clone());
         while !this.has_output() {
@@ -93,11 +104,19 @@ impl AsyncRead for TcpStream {
 }
 
 impl AsyncWrite for TcpStream {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         self.poll_write_vectored(cx, &[io::IoSlice::new(bytes)])
     }
 
-    fn poll_write_vectored(self: Pin<&mut Self>, _: &mut Context<'_>, parts: &[io::IoSlice<'_>]) -> Poll<io::Result<usize>> {
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        _: &mut Context<'_>,
+        parts: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
         parts.iter().for_each(|bytes| this.codec.receive(bytes));
         this.forward();

@@ -24,17 +24,28 @@ fn run(run: &Run<'_>) -> Results {
     let Some(events) = applies.then(|| run.program_events()).flatten() else {
         return results;
     };
-    for copy in events.of_copies().filter(|copy| !copy.program.host.has_former_rules) {
+    for copy in events
+        .of_copies()
+        .filter(|copy| !copy.program.host.has_former_rules)
+    {
         let output = outputs.entry(copy.index).or_default();
         match copy.event {
             Some(ProgramEvent::Starts(_)) => output.clear(),
-            Some(ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line)) if !line.trim().is_empty() => {
+            Some(ProgramEvent::Prints(line) | ProgramEvent::PrintsError(line))
+                if !line.trim().is_empty() =>
+            {
                 output.push((copy.at, line));
             }
-            Some(ProgramEvent::Stops(ProgramEnd::Exited(0)) | ProgramEvent::Ends(ProgramEnd::Exited(0))) => {
+            Some(
+                ProgramEvent::Stops(ProgramEnd::Exited(0))
+                | ProgramEvent::Ends(ProgramEnd::Exited(0)),
+            ) => {
                 let last = output.drain(..).rev().take(LINES_MAX).rev();
-                let lines = Vec::from_iter(last.map(|(at, line)| (at, plain_line(line).into_owned())));
-                let Some(ProgrammingError::Printed(error)) = programming_error::find(0, copy.at, &lines) else {
+                let lines =
+                    Vec::from_iter(last.map(|(at, line)| (at, plain_line(line).into_owned())));
+                let Some(ProgrammingError::Printed(error)) =
+                    programming_error::find(0, copy.at, &lines)
+                else {
                     continue;
                 };
                 if lines.last().is_some_and(|(_, line)| line.contains(error)) {
@@ -44,8 +55,16 @@ fn run(run: &Run<'_>) -> Results {
                          hint: if a shell pipes its output, add `set -o pipefail`",
                         copy.name
                     );
-                    let found = found.with("program", &copy.program.name).with_error(error).about_host(copy.name);
-                    (results.findings).push(Finding::new(CheckKind::Program, Class::HiddenExit, copy.at, found));
+                    let found = found
+                        .with("program", &copy.program.name)
+                        .with_error(error)
+                        .about_host(copy.name);
+                    (results.findings).push(Finding::new(
+                        CheckKind::Program,
+                        Class::HiddenExit,
+                        copy.at,
+                        found,
+                    ));
                 }
             }
             _ => {}

@@ -5,6 +5,7 @@ use crate::spec::programs::ProgramSpec;
 use std::collections::{BTreeMap, BTreeSet};
 use zabsim_engine::environment::external::{ExternalInput, ProgramEvent, RecordedInputs};
 use zabsim_engine::environment::host_event::HostEvent;
+use zabsim_engine::spec::Action;
 use zabsim_engine::spec::{Fault, Plan};
 use zabsim_types::run::{RunReport, Topic};
 use zabsim_types::timeline::TimelineEvent;
@@ -117,8 +118,18 @@ fn fault_periods(plan: &Plan, inputs: &RecordedInputs, report: &RunReport) -> Ve
     let faults = plan.faults.iter().chain(&aimed);
     let faults: BTreeMap<&str, &Fault> = faults.map(|fault| (&*fault.label, fault)).collect();
     let mut periods: Vec<FaultPeriod> = Vec::new();
-    let entries = report.timeline.iter();
-    for entry in entries.filter(|entry| matches!(entry.topic, Topic::Fault | Topic::FaultOver)) {
+    // A crash lasts until its server restarts. For each server that is down, the index of its fault.
+    let mut down = BTreeMap::new();
+    let is_relevant = |topic| matches!(topic, Topic::Fault | Topic::FaultOver | Topic::Process);
+    for entry in report
+        .timeline
+        .iter()
+        .filter(|entry| is_relevant(entry.topic))
+    {
+        for index in down.values() {
+            let period: &mut FaultPeriod = &mut periods[*index];
+            period.end = entry.at;
+        }
         match entry.event() {
             TimelineEvent::FaultInjected { label, .. } => {
                 periods.extend(faults.get(&*label).map(|fault| FaultPeriod {
@@ -132,6 +143,17 @@ fn fault_periods(plan: &Plan, inputs: &RecordedInputs, report: &RunReport) -> Ve
                     period.end = entry.at;
                 }
             }
+            TimelineEvent::Crashed { .. } => {
+                let is_crash =
+                    |period: &FaultPeriod| matches!(period.fault.action, Action::Crash { .. });
+                down.extend(
+                    periods
+                        .iter()
+                        .rposition(is_crash)
+                        .map(|index| (&entry.who, index)),
+                );
+            }
+            TimelineEvent::Restarted => _ = down.remove(&entry.who),
             _ => {}
         }
     }

@@ -1,13 +1,12 @@
 //! Compares a run with its control runs, and confirms each suspicion with a continuation.
 
-use zabsim_types::seed_cycles;
-use super::takeover;
 use super::control::Control;
 use super::control::unchecked;
 use super::execution::{Executor, Schedule};
 use super::observation::Observation;
 use super::requirements;
 use super::suspicion::{Suspicion, patience_us};
+use super::takeover;
 use crate::evaluation::Evaluation;
 use crate::evaluation::accept::losses;
 use crate::evaluation::behavior::departures::{Dumps, Habits};
@@ -18,6 +17,7 @@ use zabsim_engine::spec::{
     Continuation, HintLevel, Inference, InferredProperty, Loss, Omission, Signal,
 };
 use zabsim_types::run::Verdict;
+use zabsim_types::seed_cycles;
 
 /// The length of the continuation that rules out most slow recoveries, in microseconds.
 const PROBE_US: u64 = 60_000_000;

@@ -1,7 +1,5 @@
 //! Executes a run's programs again: without faults, or for longer.
 
-use zabsim_machine::supervisor::Input;
-use zabsim_engine::spec::Unsynced;
 use super::observation::Observation;
 use super::suspicion::{Suspicion, patience_us};
 use crate::hosts::{Hosts, Preloads};
@@ -16,8 +14,10 @@ use std::fmt::Debug;
 use std::sync::mpsc;
 use zabsim_engine::environment::program::Program;
 use zabsim_engine::run::RunOutcome;
+use zabsim_engine::spec::Unsynced;
 use zabsim_engine::spec::limits::Capture;
 use zabsim_engine::spec::{Continuation, FaultSelection, Plan, RequiredHolder, Signal, WarmUp};
+use zabsim_machine::supervisor::Input;
 use zabsim_types::Time;
 
 /// The time before the second observation of a continued run, in microseconds. Each observation reads

@@ -30,8 +30,12 @@ impl Madsim {
         (self.remains.futures).extend(own.filter_map(|task| lock(&task.permit).program.take()));
         // If the test has killed the node itself, no task is left.
         let has_tasks = self.remains.futures.len() > before && self.has_unmanaged_tasks;
-        let name = self.network.as_ref().and_then(|network| network.name_of(process));
-        let (true, Some(name), Some(old)) = (has_tasks, name, self.nodes.get(&process).cloned()) else {
+        let name = self
+            .network
+            .as_ref()
+            .and_then(|network| network.name_of(process));
+        let (true, Some(name), Some(old)) = (has_tasks, name, self.nodes.get(&process).cloned())
+        else {
             return self.kill(process);
         };
         self.set_paused(process, false);

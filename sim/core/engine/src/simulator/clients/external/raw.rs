@@ -30,7 +30,9 @@ impl SaslRelay for NoSasl {
 impl Clients {
     /// Whether the external connections are a test's raw ones.
     pub(super) fn are_raw(&self) -> bool {
-        self.external.as_ref().is_some_and(|external| external.is_raw)
+        self.external
+            .as_ref()
+            .is_some_and(|external| external.is_raw)
     }
 
     /// Passes `output` of the connection `id` to its mailbox or to the driver. `None` stands for the
@@ -48,7 +50,11 @@ impl Clients {
 
 impl Simulator {
     /// Connects to `server`, for the test's body or for the process with the index `owner`.
-    pub(in crate::simulator::clients) fn open_raw_connection(&mut self, server: ServerId, owner: Option<usize>) -> Mailbox {
+    pub(in crate::simulator::clients) fn open_raw_connection(
+        &mut self,
+        server: ServerId,
+        owner: Option<usize>,
+    ) -> Mailbox {
         let settings = ExternalSettings {
             link_us: self.plan.environment.client_link_us,
             session_timeout_ms: None,
@@ -56,7 +62,12 @@ impl Simulator {
             first_configuration: None,
             record_bytes_max: u64::MAX,
         };
-        let create = || Box::new(External { is_raw: true, ..External::new(settings, &NoSasl) });
+        let create = || {
+            Box::new(External {
+                is_raw: true,
+                ..External::new(settings, &NoSasl)
+            })
+        };
         self.clients.external.get_or_insert_with(create);
         self.open_external(server, owner.map(|index| ProgramId(index as u32 + 1)));
         let mailbox = Mailbox::new(self.clients.last_external_connection());
@@ -67,9 +78,15 @@ impl Simulator {
         mailbox
     }
 
-    pub(in crate::simulator::clients) fn send_raw_frame(&mut self, id: ConnectionId, frame: ClientFrame) {
+    pub(in crate::simulator::clients) fn send_raw_frame(
+        &mut self,
+        id: ConnectionId,
+        frame: ClientFrame,
+    ) {
         let site = Site::of_request(&frame);
-        self.at_raw_site(id, site, |simulator| simulator.client_context().receive_frame(id, frame));
+        self.at_raw_site(id, site, |simulator| {
+            simulator.client_context().receive_frame(id, frame)
+        });
     }
 
     pub(in crate::simulator::clients) fn close_raw_connection(&mut self, id: ConnectionId) {
@@ -91,14 +108,21 @@ impl Simulator {
             _ => None,
         };
         let output = ExternalOutput::Frame(id, frame);
-        self.at_raw_site(id, site, |simulator| simulator.clients.emit(id, Some(output)));
+        self.at_raw_site(id, site, |simulator| {
+            simulator.clients.emit(id, Some(output))
+        });
     }
 
     fn observe_raw_handshake(&mut self, client: usize, timeout_ms: u32) {
         let process = &self.clients[client];
-        let is_first = process.external.as_ref().is_some_and(|external| external.connections == 1);
+        let is_first = process
+            .external
+            .as_ref()
+            .is_some_and(|external| external.connections == 1);
         match process.test_process {
-            Some(index) => self.clients.observe_handshake(&self.faults, index, timeout_ms),
+            Some(index) => self
+                .clients
+                .observe_handshake(&self.faults, index, timeout_ms),
             None if is_first => self.faults.add_test_client(client as u32 + 1),
             None => {}
         }
@@ -109,7 +133,12 @@ impl Simulator {
     }
 
     /// Calls `perform`. If a process owns the connection, fires the faults around `site`.
-    fn at_raw_site(&mut self, id: ConnectionId, site: Option<Site>, perform: impl FnOnce(&mut Simulator)) {
+    fn at_raw_site(
+        &mut self,
+        id: ConnectionId,
+        site: Option<Site>,
+        perform: impl FnOnce(&mut Simulator),
+    ) {
         let client = site.as_ref().and_then(|_| self.client_of_connection(id));
         match client.filter(|client| self.clients[*client].test_process.is_some()) {
             Some(client) => self.at_process_site(client, site, perform),

@@ -4,17 +4,16 @@
 //! These timers are not in the simulator's event queue. A run in which no such timer fires is
 //! therefore identical to the same run on the `Bare` executor.
 
-use crate::environment::client_process::ClientProcess;
 use crate::environment::executor::{SimulatorView, StepCounter};
 use crate::simulator::Simulator;
 use crate::simulator::clients::Clients;
 use crate::simulator::clients::test_requests::TestChannel;
-use zabsim_client::ReadyList;
+use zabsim_client::{ReadyList, SharedClock};
 use zabsim_types::Time;
 
 /// The parts of the simulator that tasks interact with.
 struct TaskView<'a> {
-    clients: &'a [ClientProcess],
+    clock: &'a SharedClock,
     /// The clients whose programs have issued commands.
     clients_with_commands: &'a ReadyList,
     /// The channel of the test that drives the run, if there is one.
@@ -25,7 +24,7 @@ struct TaskView<'a> {
 impl SimulatorView for TaskView<'_> {
     fn set_time(&self, now: Time) {
         self.step_counter.next_step();
-        set_clocks(self.clients, self.test, now);
+        set_clocks(self.clock, self.test, now);
     }
 
     fn has_work(&self) -> bool {
@@ -34,12 +33,8 @@ impl SimulatorView for TaskView<'_> {
 }
 
 /// Sets the clocks of the test and of the running clients.
-fn set_clocks(clients: &[ClientProcess], test: Option<&TestChannel>, now: Time) {
-    for client in clients {
-        if client.alive && client.pause_count == 0 {
-            client.port.set_now(now);
-        }
-    }
+fn set_clocks(clock: &SharedClock, test: Option<&TestChannel>, now: Time) {
+    clock.set(now);
     if let Some(test) = test {
         test.set_now(now);
     }
@@ -52,7 +47,7 @@ impl Clients {
         if let Some(driver) = &self.test_driver
             && driver.mode.has_exact_clocks
         {
-            set_clocks(&self.processes, Some(&driver.channel), now);
+            set_clocks(&self.clock, Some(&driver.channel), now);
         }
     }
 }
@@ -64,7 +59,7 @@ impl Simulator {
     pub(super) fn fire_executor_timers(&mut self, until: Time) -> bool {
         let limit = self.queue.next_at().map_or(until, |next| next.min(until));
         let view = TaskView {
-            clients: &self.clients.processes,
+            clock: &self.clients.clock,
             clients_with_commands: &self.clients.with_commands,
             test: self
                 .clients
@@ -74,7 +69,10 @@ impl Simulator {
             step_counter: &self.clients.step_counter,
         };
         let executor = &mut self.clients.executor;
-        let Some(at) = view.step_counter.in_executor(|| executor.advance(limit, &view)) else {
+        let Some(at) = view
+            .step_counter
+            .in_executor(|| executor.advance(limit, &view))
+        else {
             return false;
         };
         self.now = self.now.max(at);

@@ -35,15 +35,23 @@ impl Clients {
     pub(super) fn deadlock(&self, before: Time) -> Option<Diagnosis> {
         let all = &self.test_processes.all;
         let locks = Vec::from_iter((0..all.len()).map(|index| self.locks_of(index)));
-        let holds = || (locks.iter().enumerate()).flat_map(|(index, own)| own.held.iter().map(move |(path, at)| (index, path, *at)));
+        let holds = || {
+            (locks.iter().enumerate())
+                .flat_map(|(index, own)| own.held.iter().map(move |(path, at)| (index, path, *at)))
+        };
         let holds = Vec::from_iter(holds());
-        let holders = |wanted: &'_ ZPath| Vec::from_iter(holds.iter().filter(|(_, path, _)| *path == wanted));
-        let waits = (locks.iter().enumerate()).flat_map(|(index, own)| own.wanted.iter().map(move |(path, at)| (index, path, *at)));
+        let holders =
+            |wanted: &'_ ZPath| Vec::from_iter(holds.iter().filter(|(_, path, _)| *path == wanted));
+        let waits = (locks.iter().enumerate())
+            .flat_map(|(index, own)| own.wanted.iter().map(move |(path, at)| (index, path, *at)));
         let mut waits: Vec<LockWait<'_>> = waits.filter(|(.., since)| *since <= before).collect();
         loop {
             let is_stuck = |(holder, _, acquired_at): &&LockWait<'_>| {
                 let is_working = locks[*holder].watches_loss && !all[*holder].claims.is_empty();
-                !is_working && waits.iter().any(|(index, _, since)| index == holder && since >= acquired_at)
+                !is_working
+                    && waits
+                        .iter()
+                        .any(|(index, _, since)| index == holder && since >= acquired_at)
             };
             let remaining = Vec::from_iter(waits.iter().copied().filter(|(_, path, _)| {
                 let holders = holders(path);
@@ -68,20 +76,36 @@ impl Clients {
                 .about_path(path)
                 .with("program", without_copy_number(name(index)))
                 .with_progress(since)
-                .with_presentation(|shown| shown.condensed = Some(format!("deadlock\n  {}", clauses.join("\n  ")))),
+                .with_presentation(|shown| {
+                    shown.condensed = Some(format!("deadlock\n  {}", clauses.join("\n  ")))
+                }),
         )
     }
 
     /// Whether the `contenders` for a claim can no longer obtain it: one has been waiting since
     /// `since`, and each of the others too, or holds a lock without any sign of life.
-    pub(super) fn are_all_blocked(&self, recorder: &Recorder, contenders: &[usize], since: Time) -> bool {
+    pub(super) fn are_all_blocked(
+        &self,
+        recorder: &Recorder,
+        contenders: &[usize],
+        since: Time,
+    ) -> bool {
         let is_waiting = |index: usize| {
-            self.locks_of(index).wanted.iter().any(|(_, start)| *start <= since)
-                || self.process_wait(recorder, index).is_some_and(|wait| wait.is_polling && wait.since <= since)
+            self.locks_of(index)
+                .wanted
+                .iter()
+                .any(|(_, start)| *start <= since)
+                || self
+                    .process_wait(recorder, index)
+                    .is_some_and(|wait| wait.is_polling && wait.since <= since)
         };
         let has_leaked = |index: usize| {
             let locks = self.locks_of(index);
-            let mut recent = recorder.history().iter().rev().take_while(|event| event.time >= since);
+            let mut recent = recorder
+                .history()
+                .iter()
+                .rev()
+                .take_while(|event| event.time >= since);
             !locks.held.is_empty()
                 && !locks.watches_loss
                 && self.test_processes.all[index].claims.is_empty()

@@ -6,8 +6,6 @@
 //! 3. Each claimed resource must get a holder again, and the processes must stop returning errors
 //!    and must not be deadlocked.
 
-use zabsim_guarantees::TxnKind;
-use std::collections::BTreeMap;
 use crate::environment::client_process::ClientProcess;
 use crate::record::holders::{Holders, Resource};
 use crate::record::test_record::TestCheck;
@@ -17,6 +15,8 @@ use crate::simulator::faults::Faults;
 use crate::simulator::recorder::Recorder;
 use crate::simulator::{ClientContext, Simulator};
 use crate::spec::{Plan, Signal};
+use std::collections::BTreeMap;
+use zabsim_guarantees::TxnKind;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::facts::ClaimName;
 use zabsim_types::phrases::CLAUSE_SEPARATOR;
@@ -77,7 +77,9 @@ impl Clients {
     pub(super) fn process_wait(&self, recorder: &Recorder, index: usize) -> Option<Wait> {
         let own = &self[*self.test_processes.all[index].clients.first()?];
         let is_raw = |client: &&ClientProcess| {
-            client.test_process == Some(index) && client.external.is_some() && client.attached_to().is_some()
+            client.test_process == Some(index)
+                && client.external.is_some()
+                && client.attached_to().is_some()
         };
         self.wait_of(recorder, self.iter().rfind(is_raw).unwrap_or(own).id)
     }
@@ -117,9 +119,13 @@ impl ClientContext<'_> {
     ) -> TestCheck {
         let since = Time(self.now.0.saturating_sub(waited_us / 2));
         let unobtainable = holders.vacant().find(|(_, resource)| {
-            let is_contender = |index: &usize| resource.is_wanted_by(self.clients.programs()[*index].name());
+            let is_contender =
+                |index: &usize| resource.is_wanted_by(self.clients.programs()[*index].name());
             let contenders = Vec::from_iter(self.clients.unfinished().filter(is_contender));
-            !holders.has_other_claims(resource) && self.clients.are_all_blocked(self.recorder, &contenders, since)
+            !holders.has_other_claims(resource)
+                && self
+                    .clients
+                    .are_all_blocked(self.recorder, &contenders, since)
         });
         let mut vacant = Vec::from_iter(holders.vacant().filter(|_| self.faults.has_any_fired()));
         if let Some(resource) = unobtainable {
@@ -174,28 +180,56 @@ impl ClientContext<'_> {
             .with("claim", what)
             .with_progress(since)
             .with_presentation(|shown| {
-                shown.condensed = Some([clauses, self.describe_old_nodes(what)].concat().join("\n  "))
+                shown.condensed = Some(
+                    [clauses, self.describe_old_nodes(what)]
+                        .concat()
+                        .join("\n  "),
+                )
             })
     }
 
     /// Describes the oldest ephemeral nodes, because one of them may have leaked. A node at the path `what` comes first.
     fn describe_old_nodes(&self, what: &str) -> Vec<String> {
         let mut nodes = BTreeMap::new();
-        let mut pending = Vec::from_iter(self.servers.log().committed_so_far().txns.iter().rev().map(|txn| (txn, &txn.what)));
+        let mut pending = Vec::from_iter(
+            self.servers
+                .log()
+                .committed_so_far()
+                .txns
+                .iter()
+                .rev()
+                .map(|txn| (txn, &txn.what)),
+        );
         while let Some((txn, kind)) = pending.pop() {
             match kind {
-                TxnKind::Create { path, ephemeral: true, .. } => _ = nodes.insert(&**path, txn),
+                TxnKind::Create {
+                    path,
+                    ephemeral: true,
+                    ..
+                } => _ = nodes.insert(&**path, txn),
                 TxnKind::Delete { path } => _ = nodes.remove(&**path),
-                TxnKind::Multi { parts } => pending.extend(parts.iter().rev().map(|part| (txn, part))),
+                TxnKind::Multi { parts } => {
+                    pending.extend(parts.iter().rev().map(|part| (txn, part)))
+                }
                 _ => {}
             }
         }
-        let mut nodes = Vec::from_iter(nodes.into_iter().filter(|(_, txn)| self.servers.is_session_open(txn.session)));
+        let mut nodes = Vec::from_iter(
+            nodes
+                .into_iter()
+                .filter(|(_, txn)| self.servers.is_session_open(txn.session)),
+        );
         nodes.sort_by_key(|(path, txn)| (*path != what, txn.zxid));
         let described = nodes.into_iter().filter_map(|(path, txn)| {
-            let owner = self.clients.iter().find(|client| client.session_id() == txn.session)?;
+            let owner = self
+                .clients
+                .iter()
+                .find(|client| client.session_id() == txn.session)?;
             let name = self.clients.client_name(owner.id);
-            Some(format!("{path} still exists, and belongs to the session {} of {name}", txn.session))
+            Some(format!(
+                "{path} still exists, and belongs to the session {} of {name}",
+                txn.session
+            ))
         });
         described.take(WAITS_MAX).collect()
     }
@@ -257,7 +291,11 @@ impl Simulator {
                     && simulator.clients.deadlock(simulator.now).is_none())
         });
         self.client_context().require_recovery(since, quiet_us);
-        if let Some(deadlock) = self.clients.deadlock(since.plus(limit_us / 2)).filter(|_| !self.control.is_halted()) {
+        if let Some(deadlock) = self
+            .clients
+            .deadlock(since.plus(limit_us / 2))
+            .filter(|_| !self.control.is_halted())
+        {
             self.control.halt_at_livelock(deadlock);
         }
         let holders = self.clients.holders(&self.recorder, since);

@@ -124,7 +124,13 @@ impl Simulator {
                 self.end_node_fault(label);
             } else if is_paused && faults.pause.is_none() {
                 let programs = vec![self.clients.programs()[index].name().to_string()];
-                self.inject_for_test(Action::Program { programs, fault: ProgramFault::Pause }, None);
+                self.inject_for_test(
+                    Action::Program {
+                        programs,
+                        fault: ProgramFault::Pause,
+                    },
+                    None,
+                );
                 faults.pause = Some(self.clients.latest_test_label());
             }
             for (label, is_clogged, is_outbound) in [

@@ -55,7 +55,12 @@ impl Clients {
         }
     }
 
-    pub(in crate::simulator::clients) fn observe_handshake(&mut self, faults: &Faults, index: usize, timeout_ms: u32) {
+    pub(in crate::simulator::clients) fn observe_handshake(
+        &mut self,
+        faults: &Faults,
+        index: usize,
+        timeout_ms: u32,
+    ) {
         if let Some(aimer) = self.aimer(faults) {
             aimer.usage.observe_handshake(index, timeout_ms);
         }
@@ -111,15 +116,24 @@ impl Simulator {
     pub(super) fn aim_timed_process_fault(&mut self) {
         let (now_us, count) = (self.now.0, self.clients.programs().len());
         let has_traffic = (self.clients.executor.nodes()).is_some_and(|nodes| nodes.has_traffic());
-        if self.clients.aimer(&self.faults).is_none_or(|aimer| count == 0 || now_us < aimer.due_us()) {
+        if self
+            .clients
+            .aimer(&self.faults)
+            .is_none_or(|aimer| count == 0 || now_us < aimer.due_us())
+        {
             return;
         }
-        let readers = self.clients.iter().filter(|client| client.port.has_read_wall_clock());
+        let readers = self
+            .clients
+            .iter()
+            .filter(|client| client.port.has_read_wall_clock());
         let readers = Vec::from_iter(readers.filter_map(|client| client.test_process));
         let Some(aimer) = self.clients.aimer(&self.faults) else {
             return;
         };
-        readers.into_iter().for_each(|index| aimer.usage.observe_wall_clock(index));
+        readers
+            .into_iter()
+            .for_each(|index| aimer.usage.observe_wall_clock(index));
         // madsim does not tell which nodes have exchanged messages.
         for one in (0..count).filter(|_| has_traffic) {
             (0..one).for_each(|other| aimer.usage.observe_peers(one, other));
@@ -145,7 +159,8 @@ impl Simulator {
                 change: SessionChange::Connected { timeout_ms, .. },
                 ..
             } => {
-                self.clients.observe_handshake(&self.faults, index, *timeout_ms);
+                self.clients
+                    .observe_handshake(&self.faults, index, *timeout_ms);
                 None
             }
             _ => None,
@@ -275,16 +290,23 @@ impl Simulator {
             .iter()
             .zip(self.clients.programs());
         let raw_server = |index: usize| {
-            let mut own = self.clients.iter().filter(|client| client.test_process == Some(index));
+            let mut own = self
+                .clients
+                .iter()
+                .filter(|client| client.test_process == Some(index));
             own.find_map(|client| client.external.as_ref()?.server)
         };
-        let copies = processes.enumerate().map(|(index, (process, program))| CopyState {
-            is_running: !process.clients.is_empty() && !process.is_paused,
-            is_restarting: process.clients.is_empty() && !process.has_finished,
-            will_fail: false,
-            claims: self.clients.claims_of(self.now, program.name()),
-            server: (process.clients.iter()).find_map(|client| self.clients[*client].attached_to()).or_else(|| raw_server(index)),
-        });
+        let copies = processes
+            .enumerate()
+            .map(|(index, (process, program))| CopyState {
+                is_running: !process.clients.is_empty() && !process.is_paused,
+                is_restarting: process.clients.is_empty() && !process.has_finished,
+                will_fail: false,
+                claims: self.clients.claims_of(self.now, program.name()),
+                server: (process.clients.iter())
+                    .find_map(|client| self.clients[*client].attached_to())
+                    .or_else(|| raw_server(index)),
+            });
         let copies = copies.collect();
         let mut aimer = self.clients.test_processes.aiming.aimer.take()?;
         let aim = choose(&mut aimer, &self.situation(copies));

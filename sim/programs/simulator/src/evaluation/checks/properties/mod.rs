@@ -230,7 +230,9 @@ fn evaluate(
     let mut results = Results::default();
     if let Some(first) = run.assertions.first() {
         let (evaluation, marks) = assertions::check(&run);
-        if evaluation.examined == 0 && evaluation.failures.is_empty() {
+        // A program that declares another property may link the SDK for a different mode.
+        let is_only_property = declared_properties(programs).is_empty();
+        if is_only_property && evaluation.examined == 0 && evaluation.failures.is_empty() {
             let summary = "loaded an assertion SDK, but no program evaluated an assertion".into();
             (results.warnings).push(Warning::new(
                 WarningKind::IdleSdk,
