@@ -11,8 +11,19 @@ env:
   ZABSIM_GIT: https://example.org/zabsim.git
   FOR: 5h
 jobs:
+  # Builds the command once, so that all jobs use the same version.
+  build:
+    runs-on: ubuntu-latest
+    steps:
+      - run: cargo install --locked --profile night --root zabsim-command --git "$ZABSIM_GIT" zabsim-scenarios
+      - uses: actions/upload-artifact@v4
+        with:
+          name: zabsim-command
+          path: zabsim-command/bin
+          overwrite: true
   shard:
     runs-on: ubuntu-latest
+    needs: build
     timeout-minutes: 355
     strategy:
       fail-fast: false
@@ -20,7 +31,12 @@ jobs:
         shard: [1, 2, 3, 4]
     steps:
       - uses: actions/checkout@v4
-      - run: cargo install --locked --profile night --git "$ZABSIM_GIT" zabsim-scenarios
+      - uses: actions/download-artifact@v4
+        with:
+          name: zabsim-command
+          path: zabsim-command
+      # An artifact does not keep the modes of its files.
+      - run: chmod +x zabsim-command/zabsim && echo "$PWD/zabsim-command" >> "$GITHUB_PATH"
       # Each campaign uses a new range of seeds. The listed exit codes are verdicts, which the merge
       # job reports. Any other code means that zabsim did not finish.
       - run: |
@@ -45,7 +61,11 @@ jobs:
     needs: shard
     if: always()
     steps:
-      - run: cargo install --locked --git "$ZABSIM_GIT" zabsim-scenarios
+      - uses: actions/download-artifact@v4
+        with:
+          name: zabsim-command
+          path: zabsim-command
+      - run: chmod +x zabsim-command/zabsim && echo "$PWD/zabsim-command" >> "$GITHUB_PATH"
       - uses: actions/download-artifact@v4
         with:
           pattern: shard-*

@@ -7,21 +7,35 @@
   image: rust
   variables:
     ZABSIM_GIT: https://example.org/zabsim.git
-    # Hosted runners stop a job after 3 hours, which includes building zabsim.
-    FOR: 150m
+    # Hosted runners stop a job after 3 hours, and the last runs can take another 30 minutes.
+    FOR: 140m
+
+# Builds the command once, so that all jobs use the same version.
+zabsim-build:
+  extends: .zabsim
+  stage: test
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "schedule"
+  timeout: 2h
+  script:
+    - cargo install --locked --profile night --root zabsim-command --git "$ZABSIM_GIT" zabsim-scenarios
+  artifacts:
+    paths: [zabsim-command/bin]
+    expire_in: 1 week
 
 zabsim-shard:
   extends: .zabsim
   stage: test
+  needs: [zabsim-build]
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
   parallel: 4
   timeout: 3h
   script:
-    - cargo install --locked --profile night --git "$ZABSIM_GIT" zabsim-scenarios
     # Each campaign uses a new range of seeds. The listed exit codes are verdicts, which the merge
     # job reports. Any other code means that zabsim did not finish.
     - |
+      export PATH="$PWD/zabsim-command/bin:$PATH"
       code=0
       zabsim campaign coordination/*.toml --seeds "${CI_PIPELINE_IID}000000000.." --for "$FOR" \
         --shard "$CI_NODE_INDEX/$CI_NODE_TOTAL" --no-shrink --out "shards/$CI_NODE_INDEX" || code=$?
@@ -37,15 +51,15 @@ zabsim-merge:
   extends: .zabsim
   # Unlike `deploy`, this stage exists even if you list your own.
   stage: .post
-  dependencies: [zabsim-shard]
+  dependencies: [zabsim-build, zabsim-shard]
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
       when: always
   script:
-    - cargo install --locked --git "$ZABSIM_GIT" zabsim-scenarios
     # Fails on a failure that the previous campaign did not have. Also fails if a shard is missing
     # or unfinished, and then keeps the previous baseline.
     - |
+      export PATH="$PWD/zabsim-command/bin:$PATH"
       code=0
       mkdir -p last
       # The baseline is the latest earlier campaign, so a retry never compares with itself.

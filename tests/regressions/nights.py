@@ -2,8 +2,8 @@
 
     night = Nights("github", tmp_path, {"coordination/app.toml": text}, {"TOKEN": "x"}).run()
 
-Each job gets a new directory, and receives only artifacts and caches from other jobs. Only the
-installation of zabsim is left out. Slurm and Kubernetes run two shards instead of 16. They upload
+Each job gets a new directory, and receives only artifacts and caches from other jobs. A script
+replaces the compilation of zabsim. Slurm and Kubernetes run two shards instead of 16. They upload
 nothing, so their result has the archive that their comments tell users to share.
 """
 
@@ -21,8 +21,16 @@ import yaml
 
 TEMPLATES = Path(__file__).parents[1] / "nights"
 SYSTEMS = ["github", "gitlab", "slurm", "kubernetes"]
+WITH_BUILD_JOB = ["github", "gitlab"]
 # Every shard executes at least one run, however short its time is.
 DURATION = "1ms"
+# Replaces `cargo install --root DIR`. The installed command starts the zabsim of the current job.
+CARGO = """#!/bin/sh
+until test "$1" = --root; do shift || exit; done
+mkdir -p "$2/bin"
+printf '#!/bin/sh\\nexec "$JOB_ZABSIM" "$@"\\n' >"$2/bin/zabsim"
+chmod +x "$2/bin/zabsim"
+"""
 
 
 @dataclass
@@ -96,9 +104,14 @@ class Nights:
         return [(it, f"shard-{it}") for it in range(1, count + 1) if it != self.lost]
 
     def _start(self, job, has_checkout=True):
-        """Install zabsim for a job, and return the job's working directory."""
+        """Prepare the commands of a job, and return the job's working directory."""
         command, work = self.root / job / "bin/zabsim", self.root / job / "work"
         command.parent.mkdir(parents=True)
+        # With a build job, the other jobs must get zabsim from its artifact.
+        self.path = [] if self.system in WITH_BUILD_JOB and job != "build" else [command.parent]
+        if job == "build":
+            command.with_name("cargo").write_text(CARGO)
+            command.with_name("cargo").chmod(0o755)
         if script := self.stubs.get(job, 'exec "$REAL" "$@"'):
             command.write_text(f"#!/bin/sh\nREAL={shlex.quote(os.environ['ZABSIM'])}\n{script}\n")
             command.chmod(0o755)
@@ -108,9 +121,8 @@ class Nights:
         return work
 
     def _shell(self, job, script, **variables):
-        if script.startswith("cargo install "):
-            return
-        variables["PATH"] = f"{self.root / job / 'bin'}:/usr/bin:/bin"
+        variables["PATH"] = ":".join(map(str, [*self.path, "/usr/bin", "/bin"]))
+        variables["JOB_ZABSIM"] = self.root / job / "bin/zabsim"
         done = subprocess.run(
             ["bash", "-ec", script], cwd=self.root / job / "work", text=True, timeout=600,
             env=self.environment | {name: str(it) for name, it in variables.items()},
@@ -123,6 +135,8 @@ class Nights:
     def _github(self):
         text = (TEMPLATES / "github.yml").read_text()
         jobs = yaml.safe_load(text)["jobs"]
+        if not self.is_retry:
+            self._github_job("build", jobs["build"]["steps"])
         for index, job in self._shards(len(jobs["shard"]["strategy"]["matrix"]["shard"])):
             expanded = yaml.safe_load(text.replace("${{ matrix.shard }}", str(index)))
             self._github_job(job, expanded["jobs"]["shard"]["steps"])
@@ -137,13 +151,18 @@ class Nights:
             inputs = step.get("with", {})
             match step.get("uses", "run").partition("@")[0]:
                 case "run":
+                    added = work.with_name("path")
+                    added.write_text("")
                     self._shell(job, step["run"], GITHUB_RUN_NUMBER=self.number,
-                                GITHUB_STEP_SUMMARY="/dev/stdout")
+                                GITHUB_STEP_SUMMARY="/dev/stdout", GITHUB_PATH=added)
+                    self.path += added.read_text().splitlines()
                 case "actions/checkout":
                     shutil.copytree(self.checkout, work, dirs_exist_ok=True)
                 case "actions/upload-artifact":
                     path, *excluded = inputs["path"].strip().split("\n!")
                     copy(work / path, self.night.artifacts / inputs["name"], excluded)
+                case "actions/download-artifact" if "name" in inputs:
+                    copy(self.night.artifacts / inputs["name"], work / inputs["path"])
                 case "actions/download-artifact":
                     for artifact in self.night.artifacts.glob(inputs["pattern"]):
                         copy(artifact, work / inputs["path"] / artifact.name)
@@ -156,14 +175,25 @@ class Nights:
 
     def _gitlab(self):
         jobs = yaml.safe_load((TEMPLATES / "gitlab.yml").read_text())
-        shard, merge = jobs["zabsim-shard"], jobs["zabsim-merge"]
+        build, shard, merge = jobs["zabsim-build"], jobs["zabsim-shard"], jobs["zabsim-merge"]
+        if not self.is_retry:
+            self._gitlab_job("build", self._start("build"), build)
+
+        def start(job, sources):
+            work = self._start(job)
+            # Unlike GitHub's artifacts, these keep their modes.
+            for path in build["artifacts"]["paths"] if "zabsim-build" in sources else []:
+                shutil.copytree(self.root / "build/work" / path, work / path)
+            return work
+
         for index, job in self._shards(shard["parallel"]):
-            self._gitlab_job(job, self._start(job), shard, CI_PIPELINE_IID=self.number,
+            self._gitlab_job(job, start(job, shard["needs"]), shard, CI_PIPELINE_IID=self.number,
                              CI_NODE_INDEX=index, CI_NODE_TOTAL=shard["parallel"])
         if self.night.failed and merge["rules"][0].get("when") != "always":
             return
-        work, [cached] = self._start("merge"), merge["cache"]["paths"]
-        copy(self.night.artifacts, work)
+        work, [cached] = start("merge", merge["dependencies"]), merge["cache"]["paths"]
+        for path in shard["artifacts"]["paths"]:
+            copy(self.night.artifacts / path, work / path)
         copy(self.cache, work / cached)
         self._gitlab_job("merge", work, merge, CI_PIPELINE_IID=self.number)
         if "merge" not in self.night.failed or merge["cache"].get("when") == "always":
