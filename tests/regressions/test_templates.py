@@ -114,13 +114,29 @@ def test_the_gitlab_template_shares_no_name_with_the_jobs_of_a_project():
     assert not re.search(r"\bZABSIM\b", text + (TEMPLATES / "github.yml").read_text())
 
 
-@pytest.mark.parametrize("problem", ["missing", "killed"])
-def test_the_crontab_mails_an_error(problem, tmp_path):
+def run_crontab(home, stub):
+    """Run the guide's crontab with a `zabsim` that executes `stub`, or with none if that is empty."""
     guide = (HERE.parents[1] / "docs/guides/campaigns.md").read_text()
     [command] = re.findall(r"(?m)^0 22 \* \* \* +(.*)", guide)
-    if BROKEN[problem]:
-        (tmp_path / "zabsim").write_text(f"#!/bin/sh\n{BROKEN[problem]}")
-        (tmp_path / "zabsim").chmod(0o755)
-    done = subprocess.run(["sh", "-c", command.replace(r"\%", "%")], capture_output=True, text=True,
-                          env={"HOME": tmp_path, "PATH": f"{tmp_path}:/usr/bin:/bin"})
+    [script] = re.findall(r"(?s)```bash\n(.*?)```", guide)
+    (home / "night.sh").write_text(script)
+    if stub:
+        (home / "zabsim").write_text(f"#!/bin/sh\n{stub}")
+        (home / "zabsim").chmod(0o755)
+    return subprocess.run(["sh", "-c", command], capture_output=True, text=True, cwd=home,
+                          env={"HOME": home, "PATH": f"{home}:/usr/bin:/bin"})
+
+
+@pytest.mark.parametrize("problem", ["missing", "killed"])
+def test_the_crontab_mails_an_error(problem, tmp_path):
+    done = run_crontab(tmp_path, BROKEN[problem])
     assert done.returncode != 0 and "FAILED" in done.stdout
+
+
+def test_the_crontab_compares_with_the_latest_campaign(tmp_path):
+    assert "--after" not in run_crontab(tmp_path, 'echo "$@"').stdout
+    for date in ["2000-01-01", "2000-01-02"]:
+        (tmp_path / "nights" / date).mkdir(parents=True)
+        (tmp_path / "nights" / date / "summary.json").touch()
+    arguments = run_crontab(tmp_path, 'echo "$@"').stdout
+    assert f"--after {tmp_path}/nights/2000-01-02 --allow-known" in arguments
