@@ -185,3 +185,9 @@ def test_a_wrong_setup_of_the_bridge_names_the_fix(simulation):
     (simulation / "Cargo.lock").unlink()
     output = cargo(simulation, "check", "--tests", code=101, target="bridge")
     assert "copy the `[patch.crates-io]` section" in output
+
+
+@pytest.mark.slow
+def test_the_bridge_supports_the_latest_release_of_the_client(simulation):
+    cargo(simulation.parent, "add", "zookeeper-client@*")
+    cargo(simulation, "test", "one_scheduler_leads", target="bridge")

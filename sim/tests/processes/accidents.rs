@@ -381,7 +381,7 @@ fn a_wrapped_connection_loss_is_transient_unless_its_type_is_lost() {
         &failure(formatted),
         &[
             "keep the client's error as its source",
-            "lost a request at",
+            "loses a request in",
             "poll_root",
         ],
     );
@@ -430,4 +430,21 @@ fn seeds_that_share_state_pass_one_at_a_time() {
         assert_eq!(OWNER.load(Relaxed), sim.seed());
         Ok(())
     });
+}
+
+#[test]
+fn a_seed_that_fails_only_once_gets_no_second_chance() {
+    let executions = std::sync::atomic::AtomicU64::new(0);
+    let message = failure(|| {
+        zabsim::simulate(1..=4, |sim| {
+            let execution = (sim.seed() == 3).then(|| executions.fetch_add(1, Relaxed));
+            async move {
+                assert_ne!(execution, Some(0));
+                sim.sleep(ms(execution.unwrap_or_default() % 2)).await;
+                sim.connect().await.exists("/").await?;
+                Ok(())
+            }
+        })
+    });
+    assert_contains(&message, &["seed 3: fail"]);
 }

@@ -39,6 +39,15 @@ fn a_holder_that_ignores_its_connection_is_found() {
     let message = assert_found(Mistake::IgnoresLoss, "one-holder", 1);
     let (_, events) = message.split_once("events that led to it:").unwrap();
     assert_contains(events, &["worker-1 claims", "worker-2 claims"]);
+    let (_, code) = events.split_once("in your code:").unwrap();
+    assert_contains(
+        code,
+        &[
+            "worker-1 makes a claim in processes::",
+            "worker-2 makes a claim in",
+        ],
+    );
+    assert!(!code.contains("sim/core"), "{code}");
 }
 
 #[test]

@@ -1,16 +1,21 @@
 //! Translates between the paths that a client sees and those below its chroot.
 
-use zabsim_types::{ClientFrame, Op, Reply, ServerFrame, ZPath};
+use zabsim_types::{CONFIG_NODE, ClientFrame, Op, Reply, ServerFrame, ZPath};
 
 /// Prepends `root` to the paths in a client's frame.
 pub(crate) fn add_root(root: &str, frame: &mut ClientFrame) {
     let prepend = |path: &mut ZPath| match &**path {
         "/" => *path = root.into(),
         absolute if absolute.starts_with('/') => *path = format!("{root}{path}").into(),
-        // The server rejects a relative path. With the prefix, it would name a sibling of the root.
-        _ => {}
+        // A relative path must stay invalid, and must not name the real root or a sibling of ours.
+        _ => *path = format!("{root}//{path}").into(),
     };
     match frame {
+        // As in the Java client, the ensemble's configuration is visible from any root.
+        ClientFrame::Request {
+            op: Op::GetData { path, .. },
+            ..
+        } if &**path == CONFIG_NODE => {}
         ClientFrame::Request { op, .. } => visit_request(op, &prepend),
         ClientFrame::SetWatches {
             data,
@@ -20,8 +25,9 @@ pub(crate) fn add_root(root: &str, frame: &mut ClientFrame) {
             recursive,
             ..
         } => {
-            let lists = [data, exists, child, persistent, recursive];
-            lists.into_iter().flatten().for_each(prepend);
+            let data = data.iter_mut().filter(|path| &***path != CONFIG_NODE);
+            let others = [exists, child, persistent, recursive].into_iter().flatten();
+            data.chain(others).for_each(prepend);
         }
         ClientFrame::Connect(_) | ClientFrame::Ping => {}
     }
@@ -60,6 +66,11 @@ fn below<'a>(root: &str, path: &'a str) -> Option<&'a str> {
 /// Calls `visit` with each path in `op`.
 fn visit_request(op: &mut Op, visit: &dyn Fn(&mut ZPath)) {
     match op {
+        // The number becomes the whole name of a child.
+        Op::Create { path, mode, .. } if &**path == "/" && mode.is_sequential() => {
+            visit(path);
+            *path = format!("{path}/").into();
+        }
         Op::Create { path, .. }
         | Op::Delete { path, .. }
         | Op::DeleteContainer { path }

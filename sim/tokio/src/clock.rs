@@ -7,13 +7,18 @@ use std::time::{Duration, SystemTime};
 use zabsim_types::Time;
 
 /// Returns a monotonic reading that includes the time for which the machine was suspended.
-#[cfg(target_os = "linux")]
+#[cfg(unix)]
 fn uptime() -> Duration {
-    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
+    #[cfg(target_os = "linux")]
+    let clock = rustix::time::ClockId::Boottime;
+    // On macOS, this clock continues during sleep, unlike the one of `Instant`.
+    #[cfg(not(target_os = "linux"))]
+    let clock = rustix::time::ClockId::Monotonic;
+    let time = rustix::time::clock_gettime(clock);
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-#[cfg(not(target_os = "linux"))]
+#[cfg(not(unix))]
 #[expect(clippy::disallowed_methods, reason = "this client runs in real time")]
 fn uptime() -> Duration {
     static START: LazyLock<std::time::Instant> = LazyLock::new(std::time::Instant::now);

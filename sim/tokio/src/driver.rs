@@ -7,7 +7,7 @@
 use crate::address::Host;
 use crate::link::{Link, Tls};
 use crate::protocol::{Protocol, Settings};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
@@ -22,6 +22,9 @@ const IDLE_US_MAX: u64 = 1_000_000;
 
 /// The maximum number of requests without an outcome. Further ones fail without being sent.
 const REQUESTS_MAX: usize = 100_000;
+
+/// The delay of such a failure, in microseconds, so that a caller that retries does not spin.
+const REFUSAL_US: u64 = 10_000;
 
 /// The ID of the request with which the driver closes an unused session. A port never uses it.
 const FINAL_CLOSE: CallId = CallId(0);
@@ -66,6 +69,8 @@ pub(crate) struct Driver {
     /// The runtime's timer, and the time at which it fires.
     alarm: (Pin<Box<tokio::time::Sleep>>, Time),
     open_requests: usize,
+    /// The requests beyond the limit, each with the time at which it fails.
+    refused: VecDeque<(Time, CallId)>,
     is_closing: bool,
     /// Buffers that each poll reuses.
     commands: Vec<Command>,
@@ -84,6 +89,7 @@ impl Driver {
             sleep_ends: BTreeMap::new(),
             alarm: (Box::pin(tokio::time::sleep(Duration::ZERO)), Time::ZERO),
             open_requests: 0,
+            refused: VecDeque::new(),
             is_closing: false,
             commands: Vec::new(),
             effects: Vec::new(),
@@ -113,6 +119,18 @@ impl Driver {
         if self.session_timer.take_if(|at| *at <= now).is_some() {
             self.step(Input::Timer);
         }
+        while let Some((_, call)) = self.refused.pop_front_if(|(at, _)| *at <= now) {
+            let outcome = Outcome::Lost {
+                error: ErrorCode::ConnectionLoss,
+                sent: false,
+                xid: None,
+            };
+            let effect = Effect::Complete { call, outcome };
+            if let Some(observer) = &mut self.parts.observer {
+                observer.effect(self.parts.session.id(), &effect);
+            }
+            self.parts.port.deliver([effect].into_iter());
+        }
         while let Some(&(_, sleeper)) = self.sleeps.first().filter(|(end, _)| *end <= now) {
             self.sleeps.pop_first();
             self.sleep_ends.remove(&sleeper);
@@ -126,16 +144,11 @@ impl Driver {
         }
         match command {
             Command::Submit { call, op } => {
-                self.open_requests += 1;
-                if self.open_requests <= REQUESTS_MAX {
+                if self.open_requests < REQUESTS_MAX || matches!(op, Op::CloseSession) {
+                    self.open_requests += 1;
                     return self.step(Input::Submit { call, op });
                 }
-                let outcome = Outcome::Lost {
-                    error: ErrorCode::ConnectionLoss,
-                    sent: false,
-                    xid: None,
-                };
-                self.apply(self.parts.session.id(), Effect::Complete { call, outcome });
+                self.refused.push_back((self.now.plus(REFUSAL_US), call));
             }
             Command::Open => self.step(Input::Open),
             Command::Move { to } => self.step(Input::Move { to }),
@@ -163,8 +176,21 @@ impl Driver {
             self.renew_lease();
         }
         let session = Some(self.parts.session.id()).filter(|id| *id != SessionId::NONE);
-        for effect in effects.drain(..) {
-            self.apply(session.unwrap_or(before), effect);
+        let session = session.unwrap_or(before);
+        let is_for_port = |effect: &mut Effect| {
+            matches!(
+                effect,
+                Effect::Complete { .. } | Effect::Event { .. } | Effect::Changed { .. }
+            )
+        };
+        for effect in &effects {
+            self.note(session, effect);
+        }
+        for effect in effects.extract_if(.., |effect| !is_for_port(effect)) {
+            self.apply(effect);
+        }
+        if !effects.is_empty() {
+            self.parts.port.deliver(effects.drain(..));
         }
         self.effects = effects;
     }
@@ -174,18 +200,26 @@ impl Driver {
             .inspect(|end| self.parts.port.renew_lease(*end));
     }
 
-    fn apply(&mut self, session: SessionId, effect: Effect) {
+    /// Counts, logs and records an effect before it is performed.
+    fn note(&mut self, session: SessionId, effect: &Effect) {
+        if let Some(observer) = &mut self.parts.observer {
+            observer.effect(session, effect);
+        }
+        match effect {
+            Effect::Complete { .. } => self.open_requests -= 1,
+            Effect::Changed { session, change } => self.log_change(*session, change),
+            _ => {}
+        }
+    }
+
+    /// Performs an effect on the socket or the timer.
+    fn apply(&mut self, effect: Effect) {
         let Parts {
-            port,
             hosts,
             tls,
             settings,
-            observer,
             ..
-        } = &mut self.parts;
-        if let Some(observer) = observer {
-            observer.effect(session, &effect);
-        }
+        } = &self.parts;
         match effect {
             Effect::Connect { server } => {
                 let host = hosts[usize::from(server.0.saturating_sub(1)) % hosts.len()].clone();
@@ -203,15 +237,7 @@ impl Driver {
                 }
             }
             Effect::SetTimer { at } => self.session_timer = Some(at),
-            Effect::Complete { call, outcome } => {
-                self.open_requests -= 1;
-                port.complete(call, outcome);
-            }
-            Effect::Event { zxid, conn, event } => port.event(zxid, conn, event),
-            Effect::Changed { session, change } => {
-                port.changed(session, &change);
-                self.log_change(session, &change);
-            }
+            Effect::Complete { .. } | Effect::Event { .. } | Effect::Changed { .. } => {}
             // The client does not accept a read-only server, so it has no reason to probe for another.
             Effect::Try { .. } | Effect::TrialSend(_) | Effect::TrialEnd | Effect::TrialTake => {}
         }
@@ -243,6 +269,7 @@ impl Driver {
         let deadlines = [
             self.session_timer,
             self.lease_end(),
+            self.refused.front().map(|(at, _)| *at),
             self.sleeps.first().map(|(end, _)| *end),
         ];
         let due = deadlines
@@ -257,6 +284,13 @@ impl Driver {
                 .reset(tokio::time::Instant::now() + Duration::from_micros(due.since(self.now)));
         }
         alarm.as_mut().poll(cx)
+    }
+}
+
+/// A driver also ends with its runtime, which a client can outlive.
+impl Drop for Driver {
+    fn drop(&mut self) {
+        self.parts.port.end_driver();
     }
 }
 

@@ -17,13 +17,17 @@ use zabsim_types::{
     ClientFrame, ErrorCode, Op, OpResult, Reply, ServerFrame, ServerId, SyncMode, Time, Xid, ZPath,
     Zxid,
 };
-use zabsim_wire::{ClientConnection, sasl};
+use zabsim_wire::{ClientConnection, DecodeError, sasl};
 
 /// The scheme of the credentials that stand for a SASL login.
 pub(crate) const SASL_SCHEME: &str = "sasl";
 
 /// The size at which a registration of watches continues in another request, in bytes.
 const WATCH_BYTES_MAX: usize = 128 * 1024;
+
+/// The maximum number of sent requests without a reply. The others wait here, so that their replies
+/// extend the lease from a recent time.
+const PENDING_MAX: usize = 1_000;
 
 /// The settings that all connections of a client share.
 pub(crate) struct Settings {
@@ -37,7 +41,7 @@ pub(crate) struct Settings {
 pub(crate) struct Protocol {
     pub(crate) wire: ClientConnection,
     settings: Arc<Settings>,
-    /// The frames that wait for credentials, or credentials that wait for earlier replies.
+    /// The frames that wait for earlier replies.
     held: VecDeque<ClientFrame>,
     /// The frames that await their replies, each with the time at which it was sent.
     pending: VecDeque<(Time, Expected)>,
@@ -46,11 +50,15 @@ pub(crate) struct Protocol {
     /// The time at which the latest answered frame was sent. The server has heard from the client
     /// since then.
     pub(crate) confirmed_at: Time,
+    /// The error that ends the connection after the current frame.
+    failure: Option<DecodeError>,
 }
 
 /// The treatment of a reply.
 enum Expected {
     Unchanged,
+    /// Like `Unchanged`, for a read whose reply can exceed the limit.
+    Read(Xid),
     Credentials,
     /// The challenge of a SASL login.
     Challenge,
@@ -75,6 +83,7 @@ impl Protocol {
             pending: VecDeque::new(),
             pings: VecDeque::new(),
             confirmed_at: Time::ZERO,
+            failure: None,
         }
     }
 
@@ -88,6 +97,7 @@ impl Protocol {
     fn may_send(&self, frame: &ClientFrame) -> bool {
         match self.pending.front() {
             None => true,
+            Some(_) if self.pending.len() >= PENDING_MAX => false,
             Some((_, Expected::Credentials | Expected::Challenge | Expected::Confirmation(_))) => {
                 false
             }
@@ -109,7 +119,7 @@ impl Protocol {
             self.write(now, &part, Expected::PartOfWatches);
         }
         let mut expected = Expected::Unchanged;
-        if let ClientFrame::Request { op, .. } = &mut frame {
+        if let ClientFrame::Request { op, xid } = &mut frame {
             let alone = |op| Op::Multi { ops: vec![op] };
             match op {
                 Op::AddAuth { scheme, .. }
@@ -129,6 +139,10 @@ impl Protocol {
                     });
                 }
                 Op::Check { .. } => (*op, expected) = (alone(op.clone()), Expected::Check),
+                Op::GetData { .. }
+                | Op::GetChildren { .. }
+                | Op::GetEphemerals { .. }
+                | Op::MultiRead { .. } => expected = Expected::Read(*xid),
                 _ => {}
             }
         }
@@ -147,6 +161,9 @@ impl Protocol {
 
     /// Returns the session's next frame, or `None` until more bytes arrive.
     pub(crate) fn next_frame(&mut self, now: Time) -> io::Result<Option<ServerFrame>> {
+        if let Some(error) = self.failure.take() {
+            return Err(io::Error::other(error));
+        }
         loop {
             let rejection = self
                 .pending
@@ -157,9 +174,10 @@ impl Protocol {
                     zxid: Zxid::ZERO,
                     result: Err(ErrorCode::BadArguments),
                 }),
-                _ => match self.wire.poll_frame().map_err(io::Error::other)? {
-                    Some(frame) => self.interpret(now, frame)?,
-                    None => return Ok(None),
+                _ => match self.wire.poll_frame() {
+                    Ok(Some(frame)) => self.interpret(now, frame)?,
+                    Ok(None) => return Ok(None),
+                    Err(error) => return self.fail_read(error).map(Some),
                 },
             };
             while self.held.front().is_some_and(|frame| self.may_send(frame))
@@ -174,6 +192,20 @@ impl Protocol {
                 return Ok(Some(frame));
             }
         }
+    }
+
+    /// Fails the read whose reply is unusable, because its caller would retry a lost connection
+    /// forever. The next call of `next_frame` then returns the error.
+    fn fail_read(&mut self, error: DecodeError) -> io::Result<ServerFrame> {
+        let Some((_, Expected::Read(xid))) = self.pending.pop_front() else {
+            return Err(io::Error::other(error));
+        };
+        self.failure = Some(error);
+        Ok(ServerFrame::Reply {
+            xid,
+            zxid: Zxid::ZERO,
+            result: Err(ErrorCode::MarshallingError),
+        })
     }
 
     /// Returns the frame as the session expects it, or `None` if the session must not see it.

@@ -61,6 +61,17 @@ async fn requests(servers: &str) -> Result {
         "{outcomes}"
     );
 
+    let numbered = client
+        .create("/", "", CreateMode::EphemeralSequential)
+        .await?;
+    assert!(client.exists(&*numbered).await?.is_some());
+    assert_eq!(
+        client.get_children("").await.err(),
+        rejected(ErrorCode::NoNode)
+    );
+    client.get_config().await?;
+    limits(servers).await?;
+
     // These watches exceed the server's limit for one request.
     let paths = Vec::from_iter((0..3_000).map(|number| format!("/{number:0400}")));
     let watches = join_all(paths.iter().map(|path| client.exists_watch(path))).await;
@@ -85,6 +96,34 @@ async fn requests(servers: &str) -> Result {
     drop((client, watches));
     tokio::time::timeout(3 * SECOND, deleted).await?;
     Ok(whole.close().await?)
+}
+
+/// A client fails instead of hanging if a reply is too large, or if its runtime has ended.
+async fn limits(servers: &str) -> Result {
+    let small = Connector::new()
+        .reply_bytes_max(1_000)
+        .connect(servers)
+        .await?;
+    small
+        .create("/too-large", vec![0; 2_000], CreateMode::Ephemeral)
+        .await?;
+    assert_eq!(
+        small.get_data("/too-large").await.err(),
+        rejected(ErrorCode::MarshallingError)
+    );
+    let answers = join_all((0..120_000).map(|_| small.exists("/"))).await;
+    assert!(answers.iter().filter(|answer| answer.is_ok()).count() >= 90_000);
+    small.close().await?;
+
+    let servers = servers.to_string();
+    let orphan = tokio::task::spawn_blocking(move || -> Result<_> {
+        Ok(tokio::runtime::Runtime::new()?.block_on(connect(&servers))?)
+    });
+    assert_eq!(
+        orphan.await??.exists("/").await.err(),
+        Some(ClientError::SessionExpired)
+    );
+    Ok(())
 }
 
 async fn logins(servers: &str) -> Result {

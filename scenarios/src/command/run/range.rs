@@ -140,6 +140,6 @@ fn untriggered_faults(checklist: &Checklist, account: &Account) -> String {
     match account.runs() {
         _ if labels.is_empty() => labels,
         1 => format!("never triggered, so not tested: {labels}\n"),
-        _ => format!("not as expected, because no run triggered: {labels}\n"),
+        _ => format!("never triggered in any run, so not tested: {labels}\n"),
     }
 }

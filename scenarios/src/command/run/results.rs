@@ -62,6 +62,9 @@ pub(super) fn report_conclusion(
             false => output.warning(warning),
         }
     }
+    if has_text_report && !conclusion.errors.is_empty() {
+        output.print("undecided: a part of the test was not checked\n");
+    }
     for error in &conclusion.errors {
         output.error(&**error);
     }

@@ -4,7 +4,7 @@
 //! claims to test your own lock or election. The recipes in this crate need no claims, because
 //! dedicated checks cover them.
 
-use crate::{Client, Command, Port};
+use crate::{Activity, Client, Command, Port, Sharing};
 use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,17 +24,6 @@ struct OpenClaim {
     what: Arc<str>,
     /// Distinguishes this value from the client's other claims on the resource.
     number: u64,
-}
-
-/// The other claims that a claim may overlap.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Sharing {
-    /// No other claim.
-    Exclusive,
-    /// Any number of other shared claims.
-    Shared,
-    /// Other counted claims, up to this number of holders in total.
-    Counted(u32),
 }
 
 impl Client {
@@ -87,6 +76,7 @@ impl Client {
             return Claim { _open: None };
         }
         let what = Arc::<str>::from(what);
+        inner.note_place(Activity::Claims);
         let number = inner.next_untraced_id();
         inner.latest_claims.insert(what.clone(), number);
         inner

@@ -131,6 +131,16 @@ impl Client {
         self.port.lock().current_time()
     }
 
+    /// Returns the time on the wall clock, which is comparable with a node's `mtime`. Unlike
+    /// [`Client::now`], it can jump and drift, and faults make it do so.
+    #[expect(
+        clippy::disallowed_types,
+        reason = "a simulated client derives it from virtual time"
+    )]
+    pub fn system_time(&self) -> std::time::SystemTime {
+        self.port.system_time()
+    }
+
     /// Returns a future that resolves after `duration` on the client's clock.
     pub fn sleep(&self, duration: Duration) -> Sleep {
         Sleep {

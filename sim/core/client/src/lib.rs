@@ -46,7 +46,7 @@ pub use frame_len::reply_len;
 pub use log_attachment::attach_log;
 
 pub use api::*;
-pub use claim::{Claim, Sharing};
+pub use claim::Claim;
 pub use client::{Call, Client, Discarded, Notices, Sleep, UntilState, Watch, WatchStream};
 pub use combine::{Either, join, join_all, select, select_all};
 pub use error::{ClientError, ContactLost};
@@ -54,7 +54,8 @@ pub use failure::{Error, Result};
 pub use multi::{Multi, MultiRead, Reconfig};
 pub use path::IntoPath;
 pub use port::{
-    Activity, Locks, Notice, Place, Port, ReadyList, SessionState, SharedClock, WallClock, Watched,
+    Activity, Locks, Notice, Place, Port, ReadyList, SessionState, SharedClock, Sharing, WallClock,
+    Watched,
 };
 pub use recipes::loss::Loss;
 pub use session::Session;

@@ -58,12 +58,12 @@ mod persistent_watches;
 pub(crate) use cleanup::{AbandonedNode, child_path};
 pub use clocks::{SharedClock, WallClock};
 pub(crate) use holds::{HoldKind, HoldRefused, LATCH_MARKER};
-pub use inspection::{Activity, Locks, Place};
+pub use inspection::{Activity, Locks, Place, Sharing};
 
 use crate::api_log::LogWriter;
 use crate::bugs::BreakableRules;
 use crate::watches::{WatchChange, WatchList, WatchRead};
-use crate::{Command, Outcome};
+use crate::{Command, Effect, Outcome};
 use holds::Hold;
 use id_map::IdMap;
 use persistent_watches::Persistent;
@@ -255,7 +255,7 @@ impl Port {
     }
 
     /// Delivers a watch event. The arguments are the fields of
-    /// [`Effect::Event`](crate::Effect::Event).
+    /// [`Effect::Event`].
     pub fn event(&self, zxid: Option<Zxid>, conn: u32, event: WatchEvent) {
         let wakers = self.lock().deliver_watch_event(zxid, conn, event);
         wake(wakers);
@@ -265,6 +265,32 @@ impl Port {
     pub fn changed(&self, session: SessionId, change: &SessionChange) {
         let wakers = self.lock().on_session_change(session, change);
         wake(wakers);
+    }
+
+    /// Delivers the completions, events and changes among `effects`, and ignores the others. A task
+    /// on another thread sees all of them or none.
+    pub fn deliver(&self, effects: impl Iterator<Item = Effect>) {
+        let (mut inner, mut first, mut others) = (self.lock(), None, Vec::new());
+        // Most steps wake one task, which needs no allocation.
+        let mut keep = |waker| others.extend(first.replace(waker));
+        for effect in effects {
+            match effect {
+                Effect::Complete { call, outcome } => {
+                    inner.complete(call, outcome).for_each(&mut keep)
+                }
+                Effect::Event { zxid, conn, event } => inner
+                    .deliver_watch_event(zxid, conn, event)
+                    .into_iter()
+                    .for_each(&mut keep),
+                Effect::Changed { session, change } => inner
+                    .on_session_change(session, &change)
+                    .into_iter()
+                    .for_each(&mut keep),
+                _ => {}
+            }
+        }
+        drop(inner);
+        wake(others.into_iter().chain(first));
     }
 
     /// Sets the client's clock.
@@ -349,12 +375,11 @@ pub(crate) struct Inner {
     /// The number of the latest [`Claim`](crate::Claim) on each resource that is still claimed.
     pub(crate) latest_claims: SortedMap<Arc<str>, u64>,
     /// The line of code that has most recently claimed each resource, and that claim's sharing.
-    pub(crate) claim_places:
-        SortedMap<Arc<str>, (&'static std::panic::Location<'static>, crate::Sharing)>,
+    pub(crate) claim_places: SortedMap<Arc<str>, (&'static std::panic::Location<'static>, Sharing)>,
     /// The GUID, the path and the start of each acquisition that is waiting.
     contenders: Vec<(Arc<str>, ZPath, Time)>,
     /// Where the program waits and has lost requests, or `None` unless the driver has asked for it.
-    places: Option<Vec<Place>>,
+    places: Option<inspection::Places>,
     /// The connection to real time, or `None` in a simulation.
     real: Option<clocks::RealTime>,
     /// The wall clock of a simulated client.
@@ -532,7 +557,12 @@ impl Inner {
     /// Queues a command for the driver and adds this port to the ready list. Does nothing after a
     /// crash.
     pub(crate) fn queue_command(&mut self, command: Command) {
-        if self.is_crashed {
+        if self.is_crashed || self.has_lost_driver() {
+            assert!(
+                self.is_crashed || !matches!(command, Command::Open | Command::Sleep { .. }),
+                "the runtime on which this ZooKeeper client connected has shut down\n\
+                 hint: connect on a runtime that lasts as long as the client"
+            );
             return;
         }
         if let (true, Some((ready_list, number))) = (self.commands.is_empty(), &self.ready_list) {
@@ -613,6 +643,10 @@ impl Inner {
         let call = CallId(self.last_call_id);
         self.queue_command(Command::Submit { call, op });
         self.calls.insert(call, caller);
+        if self.has_lost_driver() {
+            self.complete(call, clocks::WITHOUT_DRIVER)
+                .for_each(Waker::wake);
+        }
         call
     }
 

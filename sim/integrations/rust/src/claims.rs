@@ -76,6 +76,13 @@ impl Rule {
         let fill = |what: String, (name, value): (&&str, &String)| {
             what.replace(&format!("{{{name}}}"), value.trim_matches('"'))
         };
+        let erase = |what: String, name: &&str| what.replace(&format!("{{{name}}}"), "");
+        assert!(
+            !fields.keys().fold(self.what.clone(), erase).contains('{'),
+            "the event {message:?} lacks a field that the claim {:?} names\n\
+             hint: add the field to both events, because the fields of a span do not count",
+            self.what
+        );
         let what = fields.iter().fold(self.what.clone(), fill);
         sim.sometimes(&self.situation(), starts);
         let key = (process.into(), what.clone());

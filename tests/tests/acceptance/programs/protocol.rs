@@ -113,7 +113,10 @@ fn programs_get_responses_to_srvr_and_isro() {
         do = { crash = ['s2', 's3'], unsynced = 'kept' }
         for = '6s'
     ";
-    assert_passes(&(program("protocol::four_letter_words", 1, "") + "kind = 'job'" + faults));
+    let scenario = program("protocol::four_letter_words", 1, "") + "kind = 'job'" + faults;
+    let temp = tempfile::tempdir().expect("a temporary directory");
+    let ran = run(temp.path(), &scenario, &["--json"]);
+    assert!(ran.code == 0 && ran.out.contains("prints: done"), "{ran:?}");
 }
 
 /// Sends four-letter words to healthy servers, to a paused server and to one without a quorum.

@@ -3,16 +3,20 @@
 
 use super::events;
 use std::backtrace::Backtrace;
-use zabsim_client::Activity;
+use std::collections::BTreeSet;
+use std::path::Path;
+use zabsim_client::{Activity, Place};
 use zabsim_engine::run::RunOutcome;
 use zabsim_types::Time;
 use zabsim_types::cause::Code;
+use zabsim_types::run::Verdict;
 use zabsim_types::text::short;
 use zabsim_types::visible::shown;
 
-/// The maximum numbers of lost requests and of waits in a message.
-const LOST_REQUESTS_MAX: usize = 3;
+/// The maximum numbers of waits in a message, of each other activity, and of frames for each.
 const WAITS_MAX: usize = 5;
+const ACTIONS_MAX: usize = 2;
+const FRAMES_MAX: usize = 3;
 
 /// The maximum number of `tracing` events in a message, and of characters in one.
 const LOG_LINES_MAX: usize = 20;
@@ -48,31 +52,85 @@ pub(super) fn of(outcome: &RunOutcome, programs: &[String]) -> String {
     shown(&text).to_string()
 }
 
+/// Lists what the processes' code was doing when the check failed.
 fn places(outcome: &RunOutcome) -> Vec<String> {
-    let mut places = Vec::from_iter(&outcome.test.places);
+    // A lack of progress shows at the end of the run.
+    let lacks_progress = outcome.report.verdict == Verdict::Stuck
+        || (outcome.report.cause()).is_some_and(|cause| cause.code == Code::Vacant);
+    let end = if lacks_progress {
+        Time(u64::MAX)
+    } else {
+        end_of_interest(outcome)
+    };
+    let mut places = Vec::from_iter(
+        outcome
+            .test
+            .places
+            .iter()
+            .filter(|(_, place)| place.at <= end),
+    );
     places.sort_by_key(|(_, place)| place.at);
-    let (lost, waits): (Vec<_>, Vec<_>) = places
-        .into_iter()
-        .partition(|(_, place)| place.activity == Activity::LostRequest);
-    let lost = lost[lost.len().saturating_sub(LOST_REQUESTS_MAX)..]
-        .iter()
-        .map(|found| ("lost a request at", found));
+    let mut shown = Vec::new();
+    for activity in [
+        Activity::LostRequest,
+        Activity::ReadsWallClock,
+        Activity::Claims,
+    ] {
+        let mut seen = BTreeSet::new();
+        let latest = places
+            .iter()
+            .rev()
+            .filter(|(who, place)| place.activity == activity && seen.insert(who));
+        shown.extend(latest.take(ACTIONS_MAX));
+    }
+    shown.sort_by_key(|found: &&&(_, Place)| found.1.at);
     // The oldest waits are the most suspicious.
-    let waits = waits
+    let waits = places
         .iter()
-        .take(WAITS_MAX)
-        .map(|found| ("waits since", found));
-    let lines = lost.chain(waits).filter_map(|(verb, (who, place))| {
-        Some(format!(
-            "  {who} {verb} {} in {}",
-            place.at,
-            own_frames(&place.stack)?
-        ))
-    });
+        .filter(|(_, place)| place.until.is_none_or(|until| until > end));
+    let lines = shown
+        .into_iter()
+        .chain(waits.take(WAITS_MAX))
+        .filter_map(|(who, place)| {
+            let verb = match place.activity {
+                Activity::LostRequest => "loses a request",
+                Activity::ReadsWallClock => "reads the wall clock",
+                Activity::Claims => "makes a claim",
+                Activity::Waits(_) => "starts to wait",
+            };
+            Some(format!(
+                "  {} {who} {verb} in {}",
+                place.at,
+                own_frames(&place.stack)?
+            ))
+        });
     lines.collect()
 }
 
-/// Names the two innermost functions of the test's code in `stack`, with their lines if the test has
+/// Returns the time after which nothing can have caused the violation.
+fn end_of_interest(outcome: &RunOutcome) -> Time {
+    let violation = outcome.report.violation.as_ref();
+    violation.map_or(Time(u64::MAX), |found| Time::from_ms(found.at_ms + 1))
+}
+
+/// Whether a frame belongs to zabsim or another dependency. With `debug = "line-tables-only"`, a
+/// function's name lacks its crate, so its file decides.
+fn is_library(function: &str, file: Option<&str>) -> bool {
+    let core = Path::new(file!())
+        .ancestors()
+        .nth(4)
+        .filter(|core| core.ends_with("sim/core"));
+    let is_foreign = |file: &str| {
+        core.is_some_and(|core| Path::new(file).starts_with(core))
+            || ["/rustc/", "/rustlib/", "/registry/src/"]
+                .iter()
+                .any(|part| file.contains(part))
+    };
+    let name = function.trim_start_matches(['<', '&']);
+    file.is_some_and(is_foreign) || LIBRARIES.iter().any(|library| name.starts_with(library))
+}
+
+/// Names the innermost functions of the test's code in `stack`, with their lines if the test has
 /// debug information.
 fn own_frames(stack: &Backtrace) -> Option<String> {
     // The standard library offers the frames only as text: `N: FUNCTION`, then `at FILE:LINE:COLUMN`.
@@ -94,29 +152,28 @@ fn own_frames(stack: &Backtrace) -> Option<String> {
     let in_task = frames
         .into_iter()
         .take_while(|(function, _)| !function.contains("zabsim_engine::environment::executor"));
-    let is_library = |function: &str| {
-        LIBRARIES
-            .iter()
-            .any(|name| function.trim_start_matches(['<', '&']).starts_with(name))
-    };
-    let own = in_task.filter(|(function, _)| !is_library(function));
-    let mut own = Vec::from_iter(
-        own.map(|(function, line)| (function.split("::{").next().unwrap_or(function), line)),
-    );
-    own.dedup_by_key(|(function, _)| *function);
-    let named = own.iter().take(2).map(|(function, line)| match line {
-        Some(line) => format!("{function} ({line})"),
-        None => function.to_string(),
+    let own = in_task.filter(|(function, line)| !is_library(function, *line));
+    // Closures and async blocks have names in braces, and generic arguments are too long to show.
+    let mut own = Vec::from_iter(own.map(|(function, line)| {
+        let end = function
+            .char_indices()
+            .find(|(at, found)| *found == '{' || *found == '<' && *at > 0);
+        (
+            function[..end.map_or(function.len(), |(at, _)| at)].trim_end_matches(':'),
+            line,
+        )
+    }));
+    own.dedup_by(|inner, outer| inner == outer || !inner.0.is_empty() && inner.0 == outer.0);
+    let named = own.iter().take(FRAMES_MAX).map(|frame| match frame {
+        (function, None) => function.to_string(),
+        ("", Some(line)) => line.to_string(),
+        (function, Some(line)) => format!("{function} ({line})"),
     });
     (!own.is_empty()).then(|| Vec::from_iter(named).join(", from "))
 }
 
 fn log(outcome: &RunOutcome) -> Vec<String> {
-    let end = outcome
-        .report
-        .violation
-        .as_ref()
-        .map_or(Time(u64::MAX), |found| Time::from_ms(found.at_ms + 1));
+    let end = end_of_interest(outcome);
     let events = &outcome.test.events;
     let events = &events[..events.partition_point(|(at, ..)| *at <= end)];
     let latest = events[events.len().saturating_sub(LOG_LINES_MAX)..].iter();

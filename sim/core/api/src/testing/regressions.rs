@@ -4,6 +4,7 @@
 //! proptest, and each of them gets the regressions that fit it.
 
 use super::{assertions, call, store};
+use serde_json::Value;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -37,16 +38,21 @@ impl Drop for Uses {
     }
 }
 
-/// Fails if a regression of this test executable names a test that does not exist.
+/// Fails if a regression of this package names a test that does not exist.
 pub(super) fn require_tests(call: &TestCall) -> Result<(), Error> {
     for (file, record) in store::all_regressions()? {
         let wanted = &record.test;
         let has_same_build = wanted.target == call.target && wanted.features == call.features;
-        if has_same_build
-            && !call.name.is_empty()
-            && wanted.name != call.name
-            && !may_exist(&wanted.name)
-        {
+        let is_orphan = match wanted.target == call.target {
+            true => {
+                has_same_build
+                    && !call.name.is_empty()
+                    && wanted.name != call.name
+                    && !may_exist(&wanted.name)
+            }
+            false => !may_have_target(&wanted.target),
+        };
+        if is_orphan {
             let file = store::relative_to_working_dir(&file);
             return Err(error!(
                 "undecided: the regression {} belongs to the test `{}`, which does not exist",
@@ -54,11 +60,37 @@ pub(super) fn require_tests(call: &TestCall) -> Result<(), Error> {
                 shown(&wanted.name)
             )
             .hint(
-                "if the test was renamed, change `name` in that file; otherwise delete the file",
+                "if the test or its file was renamed, change `name` or `target` in that file; \
+                 otherwise delete it",
             ));
         }
     }
     Ok(())
+}
+
+/// Whether the workspace has a target with this crate name, or Cargo cannot be asked.
+fn may_have_target(name: &str) -> bool {
+    static METADATA: OnceLock<Option<Value>> = OnceLock::new();
+    let metadata = METADATA.get_or_init(|| {
+        let mut cargo = Command::new(call::env_var("CARGO")?);
+        let output = cargo
+            .args(["metadata", "--no-deps", "--offline", "--format-version=1"])
+            .output()
+            .ok()?;
+        serde_json::from_slice(&output.stdout).ok()
+    });
+    metadata
+        .as_ref()
+        .and_then(|metadata| metadata["packages"].as_array())
+        .is_none_or(|packages| {
+            let targets = packages
+                .iter()
+                .filter_map(|package| package["targets"].as_array())
+                .flatten();
+            targets
+                .filter_map(|target| target["name"].as_str())
+                .any(|target| target.replace('-', "_") == name)
+        })
 }
 
 /// Whether the test harness lists the test `name`, or cannot be asked. A test that needs madsim is

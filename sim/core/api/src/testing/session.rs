@@ -8,6 +8,7 @@ use super::{branch, determinism, evidence, regressions, requests, shrinking, sto
 use std::borrow::Cow;
 use std::panic::{Location, resume_unwind};
 use std::path::Path;
+use std::sync::Arc;
 use zabsim_driver::cargo::{Case, Code, REQUEST_VARIABLE, Record, Run, Runs, Script};
 use zabsim_driver::{
     Derivable, Event, Options, Reason, RunResult, SEED_VARIABLE, Selection, SetOutcome, Subject,
@@ -59,6 +60,25 @@ pub(super) fn scripted(test: &Case, script: Option<&Script>) -> Result<Case, Err
         .map_err(|error| error!("invalid script: {error}"))
 }
 
+/// How often a seed that behaved differently among concurrent runs is repeated alone.
+const SUSPECT_REPETITIONS: usize = 20;
+
+/// The result of a set in which no run has failed reproducibly.
+enum Attempt {
+    Finished(Box<Summary>),
+    /// This run behaved differently alone, so concurrent runs may share state.
+    Disturbed(Box<(Arc<Case>, Address)>),
+}
+
+fn not_reproducible(address: &Address, difference: &str) -> Error {
+    error!(
+        "{}: fail\n{}\nreproduce with: {}",
+        address.name,
+        shown(difference),
+        address.command
+    )
+}
+
 impl Session<'_> {
     /// Runs the `declared` seeds, or what the environment selects instead. Panics on a failure.
     #[track_caller]
@@ -101,7 +121,7 @@ impl Session<'_> {
         }
         let mut test = scripted(&self.test, self.script)?;
         if let Some(seed) = self.variables.verify {
-            return verify::verify(reporter, seed, &test, self.code);
+            return verify::verify(reporter, seed, &test, self.code, self.options().threads);
         }
         let branch = env_var(branch::VARIABLE);
         if let Some(text) = &branch {
@@ -198,14 +218,23 @@ impl Session<'_> {
             threads: 1,
             ..self.options()
         };
-        run(self.options())
-            .transpose()
-            .or_else(|| run(sequential).transpose())
-            .expect("a sequential set has a result")
+        let (case, address) = match run(self.options())? {
+            Attempt::Finished(summary) => return Ok(*summary),
+            Attempt::Disturbed(suspect) => *suspect,
+        };
+        // A seed that is not deterministic looks the same, but must not get another chance.
+        let alone = (self.code)(case.variation())(None, false);
+        if let Some(difference) = (0..SUSPECT_REPETITIONS).find_map(|_| self.repeat(&case, &alone))
+        {
+            return Err(not_reproducible(&address, &difference));
+        }
+        match run(sequential)? {
+            Attempt::Finished(summary) => Ok(*summary),
+            Attempt::Disturbed(_) => unreachable!("sequential runs do not disturb each other"),
+        }
     }
 
-    /// Implements [`Self::run_set`], and executes the first seed twice if `repeats` is set. Returns
-    /// `None` if a seed behaves differently when it runs alone, because concurrent runs share state.
+    /// Implements [`Self::run_set`], and executes the first seed twice if `repeats` is set.
     fn try_set(
         &self,
         reporter: &Reporter,
@@ -213,12 +242,12 @@ impl Session<'_> {
         selection: &Selection,
         (source, repeats): (Source<'_>, bool),
         options: Options,
-    ) -> Result<Option<Summary>, Error> {
+    ) -> Result<Attempt, Error> {
         let is_closure = test.test_programs().is_none();
         let has_several = selection.seeds.iter().nth(1).is_some();
         let may_interfere =
             is_closure && options.threads > 1 && has_several && !options.keeps_going;
-        let mut has_interfered = false;
+        let mut suspect = None;
         let is_regression = matches!(source, Source::Regression(_));
         let guide_seed = selection
             .seeds
@@ -255,7 +284,7 @@ impl Session<'_> {
                     .then(|| self.repeat(&run.case, &run.outcome))
                     .flatten();
                 if may_interfere && (reason.is_some() || difference.is_some()) {
-                    return has_interfered = true;
+                    return suspect = Some((run.case.clone(), address));
                 }
                 let command = address.command.clone();
                 let mut failure = reporter.failure(&run.case, &run.outcome, address, reason);
@@ -307,8 +336,8 @@ impl Session<'_> {
         let summary = Runs::new(test, &|run| (self.code)(run), guide_seed)
             .execute(selection, options, &mut on_event)
             .map_err(|it| it.to_string())?;
-        if has_interfered {
-            return Ok(None);
+        if let Some(suspect) = suspect {
+            return Ok(Attempt::Disturbed(suspect.into()));
         }
         for warning in summary
             .conclusion
@@ -322,20 +351,15 @@ impl Session<'_> {
             if let Some((case, outcome, address)) = repeated
                 && let Some(difference) = self.repeat(&case, &outcome)
             {
-                if may_interfere {
-                    return Ok(None);
-                }
-                return Err(error!(
-                    "{}: fail\n{}\nreproduce with: {}",
-                    address.name,
-                    shown(&difference),
-                    address.command
-                ));
+                return match may_interfere {
+                    true => Ok(Attempt::Disturbed((case, address).into())),
+                    false => Err(not_reproducible(&address, &difference)),
+                };
             }
             if !is_regression {
                 reporter.report_exercise(&exercise, self.variables.seed.is_none())?;
             }
-            return Ok(Some(summary));
+            return Ok(Attempt::Finished(summary.into()));
         };
         match self.variables.is_search() {
             true => Err(error!("{}\n\n{message}", list_failures(&summary, &lines))),

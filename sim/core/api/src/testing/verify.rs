@@ -7,7 +7,7 @@ use std::error::Error;
 use std::fs;
 use std::path::Path;
 use zabsim_driver::cargo::{self, Case, Code, Effort, SCRIPT_FILE};
-use zabsim_driver::{Subject, VERIFY_VARIABLE, cores};
+use zabsim_driver::{Subject, VERIFY_VARIABLE};
 use zabsim_engine::spec::Aim;
 use zabsim_engine::spec::seed::short_seed;
 use zabsim_engine::verification::{DEFAULT_RUNS, ObservedRun, situation_of_failure};
@@ -56,6 +56,7 @@ pub(super) fn verify(
     seed: u64,
     test: &Case,
     code: Code<'_>,
+    threads: usize,
 ) -> Result<(), zabsim_types::Error> {
     let (address, call) = (reporter.address(seed, None), &reporter.test);
     let Some(directory) = &address.directory else {
@@ -106,7 +107,7 @@ pub(super) fn verify(
     }
     let effort = Effort {
         runs: DEFAULT_RUNS.get(),
-        threads: cores(),
+        threads,
         may_stretch: true,
     };
     let result = cargo::verify(

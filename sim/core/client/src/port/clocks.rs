@@ -8,13 +8,13 @@
     reason = "a simulated client derives the value from virtual time"
 )]
 
-use super::{Inner, PollBudget, Port, SessionState};
-use crate::Client;
+use super::{Caller, Inner, PollBudget, Port, SessionState, wake};
+use crate::Outcome;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::task::Waker;
 use std::time::{Duration, SystemTime};
-use zabsim_types::Time;
+use zabsim_types::{ErrorCode, SessionChange, Time};
 
 /// The state that only a client with real sockets has.
 pub(super) struct RealTime {
@@ -25,7 +25,16 @@ pub(super) struct RealTime {
     pub(super) driver: Waker,
     /// Whether the driver records claims and the steps of recipes.
     keeps_history: bool,
+    /// Whether the driver has ended, as it does with its runtime.
+    has_ended: bool,
 }
+
+/// The outcome of a request that no driver performs.
+pub(super) const WITHOUT_DRIVER: Outcome = Outcome::Lost {
+    error: ErrorCode::SessionExpired,
+    sent: true,
+    xid: None,
+};
 
 /// A virtual clock that many ports follow, so that setting it costs the same for any number of them.
 #[derive(Clone, Default)]
@@ -94,6 +103,7 @@ impl Port {
             lease_end,
             driver,
             keeps_history,
+            has_ended: false,
         });
     }
 
@@ -112,6 +122,21 @@ impl Port {
         }
     }
 
+    /// Ends the session and fails every request, now and later. Needs [`Port::use_real_time`].
+    pub fn end_driver(&self) {
+        let mut inner = self.lock();
+        inner.real.iter_mut().for_each(|real| real.has_ended = true);
+        let session = inner.session;
+        let mut wakers = inner.on_session_change(session, &SessionChange::Expired);
+        let is_open = |caller: &Caller| !matches!(caller, Caller::Program { wait, .. } if wait.value.is_some());
+        let open = inner.calls.iter().filter(|(_, caller)| is_open(caller));
+        for call in Vec::from_iter(open.map(|(call, _)| *call)) {
+            wakers.extend(inner.complete(call, WITHOUT_DRIVER));
+        }
+        drop(inner);
+        wake(wakers);
+    }
+
     /// Whether the program has dropped its clients, and everything that they returned.
     pub fn is_unused(&self) -> bool {
         Arc::strong_count(&self.inner) == 1
@@ -127,21 +152,19 @@ impl Port {
         self.lock().wall_clock = clock;
     }
 
-    /// Whether the program has called [`Client::system_time`].
+    /// Whether the program has called [`Client::system_time`](crate::Client::system_time).
     pub fn has_read_wall_clock(&self) -> bool {
         self.lock().has_read_wall_clock
     }
-}
 
-impl Client {
-    /// Returns the time on the wall clock, which is comparable with a node's `mtime`. Unlike
-    /// [`Client::now`], it can jump and drift, and faults make it do so.
-    pub fn system_time(&self) -> SystemTime {
-        let mut port = self.port().lock();
+    /// Implements `Client::system_time`.
+    pub(crate) fn system_time(&self) -> SystemTime {
+        let mut port = self.lock();
         if port.real.is_some() {
             return SystemTime::now();
         }
         port.has_read_wall_clock = true;
+        port.note_place(super::Activity::ReadsWallClock);
         let micros = port
             .now
             .0
@@ -151,6 +174,11 @@ impl Client {
 }
 
 impl Inner {
+    #[inline]
+    pub(super) fn has_lost_driver(&self) -> bool {
+        self.real.as_ref().is_some_and(|real| real.has_ended)
+    }
+
     /// Applies the latest setting of the clock that the port follows.
     #[inline]
     pub(super) fn catch_up(&mut self) {

@@ -30,6 +30,10 @@ impl<K: Ord + Copy, V> IdMap<K, V> {
         Some(&mut self.0[index].1)
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = &(K, V)> {
+        self.0.iter()
+    }
+
     pub(super) fn remove(&mut self, key: &K) -> Option<V> {
         let removed = match self.index_of(*key)? {
             0 => self.0.pop_front(),

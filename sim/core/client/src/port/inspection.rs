@@ -17,11 +17,24 @@ pub struct Locks {
     pub watches_loss: bool,
 }
 
+/// The other claims that a claim may overlap.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Sharing {
+    /// No other claim.
+    Exclusive,
+    /// Any number of other shared claims.
+    Shared,
+    /// Other counted claims, up to this number of holders in total.
+    Counted(u32),
+}
+
 /// A place in the program's code.
 #[derive(Clone, Debug)]
 pub struct Place {
     /// When the program was there.
     pub at: Time,
+    /// When it continued, or `None` if it is still waiting there.
+    pub until: Option<Time>,
     /// What it did there.
     pub activity: Activity,
     /// The stack of its task.
@@ -31,10 +44,22 @@ pub struct Place {
 /// What a program did at a [`Place`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Activity {
-    /// The task whose waker has this address is still waiting.
+    /// The task whose waker has this address waits.
     Waits(usize),
     /// A request returned without a reply.
     LostRequest,
+    /// It makes a claim.
+    Claims,
+    /// It reads the wall clock.
+    ReadsWallClock,
+}
+
+/// The places that a port has captured.
+#[derive(Default)]
+pub(super) struct Places {
+    /// The current wait of each task.
+    waits: Vec<Place>,
+    past: Vec<Place>,
 }
 
 impl Port {
@@ -57,14 +82,15 @@ impl Port {
         }
     }
 
-    /// Starts to capture the program's stack at each wait and each lost request, which is slow.
+    /// Starts to capture the program's stack at each [`Activity`], which is slow.
     pub fn track_places(&self) {
-        self.lock().places = Some(Vec::new());
+        self.lock().places = Some(Places::default());
     }
 
-    /// Takes the places that [`Port::track_places`] has captured, in order of time.
+    /// Takes the places that [`Port::track_places`] has captured.
     pub fn take_places(&self) -> Vec<Place> {
-        self.lock().places.take().unwrap_or_default()
+        let places = self.lock().places.take().unwrap_or_default();
+        [places.past, places.waits].concat()
     }
 }
 
@@ -80,26 +106,39 @@ impl Inner {
             .retain(|(other, ..)| !Arc::ptr_eq(other, guid));
     }
 
-    /// Replaces the place at which the polling task waits.
+    /// Ends the wait of the polling task, and starts another one if it is still pending.
     #[inline]
     pub(super) fn note_wait(&mut self, cx: &Context<'_>, is_pending: bool) {
-        if let Some(places) = &mut self.places {
-            let activity = Activity::Waits(cx.waker().data().addr());
-            places.retain(|place| place.activity != activity);
-            if is_pending {
-                self.note_place(activity);
-            }
+        if let Some(Places { waits, past }) = &mut self.places {
+            let (activity, until) = (Activity::Waits(cx.waker().data().addr()), Some(self.now));
+            let ended = waits.extract_if(.., |place| place.activity == activity);
+            past.extend(
+                ended
+                    .filter(|place| place.at < self.now)
+                    .map(|place| Place { until, ..place }),
+            );
+            waits.extend(is_pending.then(|| Place::here(self.now, None, activity)));
         }
     }
 
+    /// Captures an activity that takes no time.
     pub(crate) fn note_place(&mut self, activity: Activity) {
         if let Some(places) = &mut self.places {
-            let stack = Arc::new(Backtrace::force_capture());
-            places.push(Place {
-                at: self.now,
-                activity,
-                stack,
-            });
+            places
+                .past
+                .push(Place::here(self.now, Some(self.now), activity));
+        }
+    }
+}
+
+impl Place {
+    fn here(at: Time, until: Option<Time>, activity: Activity) -> Place {
+        let stack = Arc::new(Backtrace::force_capture());
+        Place {
+            at,
+            until,
+            activity,
+            stack,
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::simulator::faults::Faults;
 use crate::simulator::servers::Servers;
 use crate::simulator::{ClientContext, Ending, Simulator};
 use std::collections::BTreeMap;
-use zabsim_client::{Activity, WallClock};
+use zabsim_client::WallClock;
 use zabsim_types::{Time, diagnosis};
 
 /// The simulator's state for a running test.
@@ -162,7 +162,7 @@ impl Clients {
         for index in 0..self.len() {
             let (client, mut places) = (&self[index], self[index].port.take_places());
             let is_running = client.alive && !self.is_retired(index);
-            places.retain(|place| is_running || place.activity == Activity::LostRequest);
+            places.retain(|place| is_running || place.until.is_some());
             let name = self.client_name(client.id);
             (self.test_driver().record.places)
                 .extend(places.into_iter().map(|place| (name.clone(), place)));
