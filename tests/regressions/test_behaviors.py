@@ -345,20 +345,27 @@ def test_an_entry_with_only_a_circumstance_warns_if_it_covers_several_bugs(proje
     assert "entry covers 2 bugs" in (project.directory / "found/summary.txt").read_text()
 
 
-def test_verify_reports_a_fixed_bug_although_another_remains(project):
+def test_verify_excuses_another_bug_only_if_the_campaign_had_it(project):
     source = """
         import os
         def step(zk, second):
             if not fresh and not second:
-                {first}
-                os.urandom(1)[0] % 3 or [][0]
+                if os.urandom(1)[0] % 2:
+                    {first}
+                if os.urandom(1)[0] % 2:
+                    [][0]
         run(step)"""
     program = from_file(project, source.format(first="{}['a']"), copies=1)
-    bug(project, program, fault=[EXPIRE_ALL], code=5)
-    assert "NOT FIXED" in project.zabsim("verify", "saved", "--runs", "8", code=1)
+    project.scenario(program, servers=1, fault=[EXPIRE_ALL])
+    project.zabsim("campaign", "app.toml", "--seeds=1..12", "--no-shrink", "--out=found", code=5)
+    summary = json.loads((project.directory / "found/summary.json").read_text())
+    (saved,) = [entry["saved"] for entry in summary["failures"] if "KeyError" in entry["message"]]
+    verify = ["verify", f"found/{saved}", "--runs", "4"]
+    assert "NOT FIXED" in project.zabsim(*verify, code=1)
+    from_file(project, source.format(first="None.a"), copies=1)
+    assert "this failure is new" in project.zabsim(*verify, code=6)
     from_file(project, source.format(first="pass"), copies=1)
-    output = project.zabsim("verify", "saved", "--runs", "8")
-    assert re.search("fixed: .* failed in another way", output)
+    assert re.search("fixed: .* failed in another way", project.zabsim(*verify))
 
 
 def test_each_entry_has_its_own_report_with_the_code(project):

@@ -406,7 +406,7 @@ def test_verify_rejects_a_fix_that_covers_only_the_faults_of_one_run(project):
     project.zabsim("run", "app.toml", "--seed", seed, "--out", "saved", code=1)
     project.zabsim("shrink", "saved", "--budget", "20")
     program(True)
-    assert "recurs with other faults" in project.zabsim("verify", "saved", "--runs", "8", code=1)
+    assert "recurs with a new seed" in project.zabsim("verify", "saved", "--runs", "8", code=1)
 
 
 def test_a_lost_reply_is_called_a_lost_reply(project):

@@ -41,6 +41,7 @@ use zabsim_simulator::{
     ExternalSettings, ExtraRuns, Live, Program, RecordedInputs, Redaction, Requirements,
     RunCircumstances, RunContext, RunOptions, Runtime, Trace, conclude, seed_text,
 };
+use zabsim_store::has_extension;
 use zabsim_types::HistoryEvent;
 use zabsim_types::recording::Recording;
 use zabsim_types::run::{AboutParts, CheckKind, RunReport, Verdict};
@@ -355,7 +356,8 @@ pub fn run_as(
     }
     let mut report = outcome.report;
     let is_applications = !report.circumstances.is_empty();
-    report.scenario_file = is_applications.then(|| named.into());
+    let is_from_file = report.violation.is_some() && has_extension(Path::new(named), "toml");
+    report.scenario_file = (is_applications || is_from_file).then(|| named.into());
     report.seed = seed_text(seed);
     report.version = build();
     // Take the `--warm-up` option from the original scenario. The generated plan does not show that

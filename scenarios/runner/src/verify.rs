@@ -4,13 +4,11 @@ pub use verification::Situation;
 
 use super::checkpoints::execute_on;
 use super::run::{Finished, RunSettings, run_as};
-use zabsim_driver::{
-    self as driver, Job, RunResult, Worker, other_seeds, run_other_faults, run_variations,
-};
+use zabsim_driver::{self as driver, Job, RunResult, Worker, run_new_seeds, run_variations};
 use zabsim_format::format::Scenario;
 use zabsim_reports::reason;
 use zabsim_simulator::verification::{
-    self, Condition, ObservedRun, Original, Outcome, Variation, Verifier,
+    self, Background, Condition, ObservedRun, Original, Outcome, Relation, Variation, Verifier,
 };
 use zabsim_simulator::{ExtraRuns, ProgramSpec, RecordedInputs};
 use zabsim_store::fingerprint::with_current_error;
@@ -30,8 +28,6 @@ pub struct FailedScenario {
     pub scenario: Scenario,
     /// The violation in one line.
     pub reason: String,
-    /// Whether its behavior shows that it is another bug.
-    is_other_bug: bool,
 }
 
 /// A failure to verify.
@@ -44,8 +40,10 @@ pub struct KnownFailure {
     pub situation: Situation,
     /// Whether variations may make faults last longer.
     pub may_stretch: bool,
-    /// The scenario whose random faults found the failure, if it is known.
+    /// The scenario whose seeds found the failure, if it is known and worth running again.
     pub original: Option<Scenario>,
+    /// The failure's rate and the other bugs of its campaign, as far as they are known.
+    pub background: Background,
     /// The text of the behavior that identifies the bug, if there is one.
     pub behavior: Option<String>,
     /// The decisive circumstance of the violation, if it has one. It counts only without a behavior.
@@ -63,6 +61,7 @@ impl KnownFailure {
             situation: situation_of_failure(finished),
             may_stretch: true,
             original: None,
+            background: Background::default(),
             decisive: None,
             extra_runs: ExtraRuns::default(),
         }
@@ -92,6 +91,7 @@ impl KnownFailure {
             situation,
             may_stretch: true,
             original: None,
+            background: Background::default(),
             decisive: None,
             extra_runs: ExtraRuns::default(),
         })
@@ -114,6 +114,7 @@ impl KnownFailure {
             cause: self.cause.clone(),
             behavior: self.behavior.clone(),
             situation: self.situation.clone(),
+            background: self.background.clone(),
         }
     }
 
@@ -132,7 +133,7 @@ impl KnownFailure {
     }
 
     /// Runs the original scenario with a seed that is unrelated to the failure's.
-    fn run_other_faults(
+    fn run_new_seed(
         &self,
         verifier: &Verifier,
         (original, seed): (&Scenario, u64),
@@ -141,8 +142,9 @@ impl KnownFailure {
         let (mut outcome, circumstances) = self.execute(verifier, original.clone(), seed, worker);
         if let Outcome::Failed(failed) = &mut outcome {
             // The property may also fail for a cause that the fix was never about.
-            failed.is_same &=
-                self.behavior.is_some() || circumstances.decisive() == self.decisive.as_deref();
+            if self.behavior.is_none() && circumstances.decisive() != self.decisive.as_deref() {
+                failed.relation = failed.relation.max(Relation::NewWay);
+            }
             failed.is_stretched = false;
         }
         outcome
@@ -180,7 +182,6 @@ impl KnownFailure {
                     .with_listed_aims(run.aims.iter().copied())
             },
             reason: reason(&finished.report),
-            is_other_bug: verifier.has_behavior(&finished.report) == Some(false),
         });
         (outcome, finished.report.circumstances.clone())
     }
@@ -213,8 +214,8 @@ pub fn situation_comment(situation: &Situation) -> String {
 }
 
 /// Runs variations until `wanted` have reached the situation or the failure recurs, and calls
-/// `on_progress` between batches. Then tries as many runs of the original scenario, because a fix may
-/// cover only the faults of one run.
+/// `on_progress` between batches. Then runs the original scenario with new seeds, because a fix may
+/// cover only the faults of one run. A rare bug gets more of those than `wanted`.
 pub fn verify(
     failure: &KnownFailure,
     wanted: u64,
@@ -225,14 +226,17 @@ pub fn verify(
     let prepare = |variation| -> Job<'_, _> {
         Box::new(move |worker| failure.run(verifier, &variation, worker))
     };
-    let mut result = run_variations(verifier, wanted, threads, &prepare, on_progress);
-    result.excuse(|failed| failed.is_other_bug);
-    // Other faults can last longer than those of the failure.
-    if let Some(original) = failure.original.as_ref().filter(|_| failure.may_stretch) {
-        let mut runs = other_seeds(verifier.original.run.seed, wanted).map(|seed| -> Job<'_, _> {
-            Box::new(move |worker| failure.run_other_faults(verifier, (original, seed), worker))
-        });
-        run_other_faults(&mut result, threads, &mut runs);
+    // Other random faults can last longer than those of the failure.
+    let original = (failure.original.as_ref())
+        .filter(|original| failure.may_stretch || !original.has_random_faults());
+    let runs = (wanted, original.is_some());
+    let mut result = run_variations(verifier, runs, threads, &prepare, on_progress);
+    if let Some(original) = original {
+        let prepare = |seed| -> Job<'_, _> {
+            Box::new(move |worker| failure.run_new_seed(verifier, (original, seed), worker))
+        };
+        let seed = verifier.original.run.seed;
+        run_new_seeds(&mut result, seed, threads, &prepare, on_progress);
     }
     result
 }

@@ -64,7 +64,7 @@ pub(super) fn adopt(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8
             "{from} injects {}, so it can never pass as a regression",
             injected.join(", ")
         )
-        .hint("remove `bugs` from it, or choose another directory with --into"));
+        .hint("to keep it anyway, choose another directory with --into"));
     }
     let seed = match (&arguments.seed, scenario.seed) {
         (Some(seed), _) => parse_seed(seed)?,

@@ -20,12 +20,15 @@ use zabsim_runner::shrink::{SITUATION_REMARK, remark};
 use zabsim_runner::verify::{self, KnownFailure};
 use zabsim_simulator::NOT_EXERCISED;
 use zabsim_simulator::spec::prepare_new_runs;
-use zabsim_simulator::verification::DEFAULT_RUNS;
+use zabsim_simulator::verification::{Background, DEFAULT_RUNS, Rate};
 use zabsim_store::{has_extension, read_bounded};
 use zabsim_support::clock;
 use zabsim_types::circumstances::Acceptance;
+use zabsim_types::fingerprint::EnsemblePhase;
 use zabsim_types::redaction::is_same_text;
 use zabsim_types::run::{RunReport, Verdict};
+use zabsim_types::summary::Summary;
+use zabsim_types::symptom::symptom;
 use zabsim_types::{Error, error};
 
 const EXIT_CODES: &str = "\
@@ -33,7 +36,7 @@ Exit codes:
   0  every failure is fixed
   1  a failure still occurs
   2  invalid usage or input
-  6  undecided: no run tested a failure, or one failed in another way";
+  6  undecided: too few runs tested a failure, or one failed in a new way";
 
 /// The interval between progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
@@ -45,15 +48,16 @@ pub(super) struct Arguments {
     #[arg(value_name = "FAILURE", required = true)]
     failures: Vec<PathBuf>,
     /// Stop when this number of variations has reached the failure's situation, or after three
-    /// times as many attempts. Aiming the faults again restarts both counts
+    /// times as many attempts. A rare bug of a campaign gets the new seeds that its rate needs, up
+    /// to 1000 or this number
     #[arg(long, value_name = "N", default_value_t = DEFAULT_RUNS)]
     runs: NonZeroU64,
     /// Execute this number of runs in parallel, which does not affect the result [default: one per
     /// core]
     #[arg(long, value_name = "N")]
     jobs: Option<NonZeroUsize>,
-    /// Take the settings of the programs and real servers from this scenario or Compose file, if
-    /// the fix is there
+    /// Take the programs, workloads and real servers from this scenario or Compose file, if the fix
+    /// is there
     #[arg(long, value_name = "FILE")]
     with: Option<PathBuf>,
     /// Never lengthen a fault, because your system tolerates only faults up to some length
@@ -93,29 +97,14 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
                 failures.push((path, Failure::Test(failure.into())));
                 continue;
             }
-            let mut failure = load(&path, output)?;
+            let mut failure = prepare(&path, fixed.as_ref(), output)?;
             if further.contains(&path) {
-                // The situation is that of the run's first failure, which is verified separately.
+                // The situation and the property are those of the run's first failure, which is
+                // verified separately.
                 failure.situation.clear();
+                failure.background.property = None;
             }
             failure.may_stretch = !arguments.no_stretch;
-            let source = saved_source(&path, fixed.is_some(), output);
-
-            if let Some(fixed) = &fixed {
-                failure.scenario = failure.scenario.with_processes_of(fixed)?;
-            }
-            if let Some(SavedRun { report, .. }) = &source {
-                failure.decisive = report.circumstances.decisive().map(String::from);
-                // Accepting a failure does not fix it.
-                failure.scenario.accepted.retain(|it| !covers(it, report));
-            }
-            super::toolchain::use_current(&mut failure.scenario)?;
-            failure.scenario.check_resolved(commands::resolve)?;
-            failure.scenario.load_tree()?;
-            let original = source
-                .map(|it| it.scenario)
-                .filter(Scenario::has_random_faults);
-            failure.original = original.and_then(|it| it.with_processes_of(&failure.scenario).ok());
             failures.push((path, Failure::Scenario(failure.into())));
         }
     }
@@ -156,6 +145,92 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
     }
     let worst = results.iter().max_by_key(|result| result.severity());
     Ok(worst.map_or(0, |result| result.verdict.exit_code()))
+}
+
+/// Loads the failure at `path` for the current code, with the settings of the `fixed` scenario.
+fn prepare(
+    path: &Path,
+    fixed: Option<&Scenario>,
+    output: &mut Output<'_>,
+) -> Result<KnownFailure, Error> {
+    let mut source = saved_source(path, fixed, output);
+    let workloads = fixed.zip(source.as_ref()).and_then(|(fixed, saved)| {
+        let stored = &saved.scenario;
+        (fixed.plan.name == stored.plan.name && fixed.workloads != stored.workloads)
+            .then_some(&fixed.workloads)
+    });
+    // A shrunk scenario may have replaced its workloads by their operations.
+    let mut failure = match source.as_ref().filter(|_| workloads.is_some()) {
+        Some(saved) => load(&saved.file, output)?,
+        None => load(path, output)?,
+    };
+    if let Some(workloads) = workloads {
+        let saved = source.iter_mut().map(|saved| &mut saved.scenario);
+        for scenario in saved.chain([&mut failure.scenario]) {
+            scenario.workloads.clone_from(workloads);
+            Scenario::parse("the failure with the new workloads", &scenario.to_toml())
+                .map_err(|error| error!("{error}").hint("test them with `zabsim campaign`"))?;
+        }
+    }
+    if let Some(fixed) = fixed.filter(|fixed| workloads.is_none() || fixed.has_processes()) {
+        failure.scenario = failure.scenario.with_processes_of(fixed)?;
+    }
+    if let Some(SavedRun { report, file, .. }) = &source {
+        failure.decisive = report.circumstances.decisive().map(String::from);
+        failure.background = background(file, report);
+        // Accepting a failure does not fix it.
+        (failure.scenario.accepted).retain(|entry| !covers(entry, report));
+    }
+    super::toolchain::use_current(&mut failure.scenario)?;
+    failure.scenario.check_resolved(commands::resolve)?;
+    failure.scenario.load_tree()?;
+    let has_rate = failure.background.rate.is_some();
+    let original = source.map(|saved| saved.scenario);
+    let original = original.filter(|original| has_rate || original.has_random_faults());
+    failure.original = original.and_then(|original| match original.has_processes() {
+        true => original.with_processes_of(&failure.scenario).ok(),
+        false => Some(original),
+    });
+    Ok(failure)
+}
+
+/// Describes the surroundings of the failure that `file` stores as `report`.
+fn background(file: &Path, report: &RunReport) -> Background {
+    // One bug stops different work in different runs.
+    let is_stall = (report.behavior.as_ref()).is_some_and(|behavior| behavior.is_stall);
+    let violation = report.violation.as_ref().filter(|_| !is_stall);
+    let mut background = Background {
+        property: violation.map(|violation| violation.check.to_string()),
+        ..Background::default()
+    };
+    let file = file.canonicalize().unwrap_or_default();
+    // A campaign saves a run as `failures/NAME/run.json`.
+    let Some(dir) = file.ancestors().nth(3) else {
+        return background;
+    };
+    let (Ok(summary), Ok(insights)) = (read_summary(&dir.join(SUMMARY)), read_insights(dir)) else {
+        return background;
+    };
+    let Summary { failures, runs, .. } = insights.by_cause(summary);
+    for failure in &failures {
+        let (_, cause) = insights.cause_of(failure);
+        let behavior = cause.and_then(|cause| Some(&cause.behavior.as_ref()?.text));
+        if (failure.saved.as_ref()).is_some_and(|saved| Some(&*dir.join(saved)) == file.parent()) {
+            let suspected = behavior.and_then(|text| insights.suspected.get(text));
+            let failed = failure.runs.saturating_add(suspected.copied().unwrap_or(0));
+            background.rate = Some(Rate { failed, runs });
+        } else {
+            let symptom = || {
+                symptom(
+                    &failure.check,
+                    &failure.shape,
+                    EnsemblePhase::Unknown.word(),
+                )
+            };
+            (background.other_bugs).extend(behavior.cloned().or_else(symptom));
+        }
+    }
+    background
 }
 
 fn verify_scenario(
@@ -309,29 +384,67 @@ fn covers(entry: &Acceptance, report: &RunReport) -> bool {
         .is_some_and(|(own, bug)| is_same_text(own, bug))
 }
 
-/// Reads an application's saved run, whose scenario still has its random faults. Warns if the user
-/// has edited that scenario's file since.
-fn saved_source(path: &Path, has_replacement: bool, output: &mut Output<'_>) -> Option<SavedRun> {
+/// Reads a saved run, whose scenario still has its random faults. Warns of each edit of that
+/// scenario's file that the verification ignores, given the `fixed` scenario of `--with`.
+fn saved_source(
+    path: &Path,
+    fixed: Option<&Scenario>,
+    output: &mut Output<'_>,
+) -> Option<SavedRun> {
     let is_run = path.is_dir() || has_extension(path, "json");
     let saved = is_run
         .then(|| SavedRun::read(path, Execution::FORBIDDEN))?
         .ok()?;
     saved.warn_of_real_writes(output);
-    let file = saved.report.scenario_file.as_ref()?;
     // `saved.scenario` may have the defaults of an earlier release.
-    if !has_replacement
+    if let Some(file) = &saved.report.scenario_file
         && let Ok(stored) = Scenario::parse_saved(file, &saved.report.scenario_toml)
-        && let Ok(current) = super::survey::load(file.as_ref(), output)
+        && let Some(current) =
+            (fixed.cloned()).or_else(|| super::survey::load(file.as_ref(), output).ok())
         && current.plan.name == stored.plan.name
-        && (&current.programs, &current.accepted) != (&stored.programs, &stored.accepted)
     {
-        output.warning(&format!(
-            "the settings of {file} have changed since this failure, but the saved ones are being \
-             verified\nhint: if that change is the fix, pass --with {}",
-            shell_word(file)
-        ));
+        let (is_replaceable, has_others) = differences(&stored, current);
+        if is_replaceable && fixed.is_none() {
+            output.warning(&format!(
+                "the settings of {file} have changed since this failure, but the saved ones are \
+                 being verified\nhint: if that change is the fix, pass --with {}",
+                shell_word(file)
+            ));
+        }
+        if has_others {
+            output.warning(&format!(
+                "the faults, operations or limits of {file} differ from those of this failure, \
+                 which are being verified\nhint: if that change is the fix, test it with `zabsim \
+                 campaign {}`",
+                shell_word(file)
+            ));
+        }
     }
     Some(saved)
+}
+
+/// Returns whether `current` differs from `stored` in what `--with` replaces, and in other settings.
+fn differences(stored: &Scenario, mut current: Scenario) -> (bool, bool) {
+    let (old, new) = (&stored.plan, &mut current.plan);
+    // An option of the command may have added the stored servers.
+    let servers = std::mem::replace(
+        &mut new.ensemble.real_servers,
+        old.ensemble.real_servers.clone(),
+    );
+    let is_replaceable = servers.is_some() && servers != old.ensemble.real_servers
+        || (&current.programs, &current.workloads, &current.accepted)
+            != (&stored.programs, &stored.workloads, &stored.accepted);
+    // Options set these too, or they do not affect a run.
+    new.about.clone_from(&old.about);
+    new.branching.clone_from(&old.branching);
+    new.bugs.clone_from(&old.bugs);
+    let has_others = (
+        &current.plan,
+        &current.holds,
+        &current.random,
+        &current.fault_selection,
+    ) != (old, &stored.holds, &stored.random, &stored.fault_selection);
+    (is_replaceable, has_others)
 }
 
 fn to_json(path: &Path, result: &Verified) -> String {
@@ -348,7 +461,12 @@ fn render(path: &Path, result: &Verified, reproduce: &str) -> String {
         if result.text.stretched {
             text += "Note       this variation may have longer faults; --no-stretch keeps their length\n";
         }
-    } else if result.reached == 0 && result.verdict != Verdict::Pass {
+    }
+    if let Some(runs) = result.runs_needed {
+        text += &format!(
+            "Next       pass --runs {runs}, or test the new code with `zabsim campaign`\n"
+        );
+    } else if result.violation.is_none() && result.verdict != Verdict::Pass {
         text += "Next       if the fix removed that situation, test the new code with `zabsim campaign`\n";
     }
     text + "\n"

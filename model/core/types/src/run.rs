@@ -172,7 +172,7 @@ pub struct RunReport {
     /// The scenario's `[[accept]]` entries, each with the violations that it covered.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accepted: Vec<Accepted>,
-    /// The name or path under which the user gave a failed scenario with programs.
+    /// The name or path under which the user gave a failed scenario, if it has programs or a file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scenario_file: Option<String>,
     /// The files of the saved run that keep a credential, because a replay needs it.

@@ -40,4 +40,4 @@ pub use set_error::SetError;
 pub use subject::Subject;
 pub use symptoms::{Behaviors, Symptom, Symptoms, fingerprint_of};
 pub use tally::{SetOutcome, Summary, Tally};
-pub use verify::{Verified, VerifiedText, other_seeds, run_other_faults, run_variations};
+pub use verify::{Verified, VerifiedText, run_new_seeds, run_variations};

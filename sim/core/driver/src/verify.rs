@@ -9,9 +9,10 @@ use zabsim_types::run::Verdict;
 
 /// Runs variations until `wanted` have reached the situation or the failure recurs, and calls
 /// `on_progress` between batches. `prepare` returns the job that runs and evaluates one.
+/// `has_new_seeds` specifies whether the caller continues with [`run_new_seeds`].
 pub fn run_variations<'a, T: Send + 'a>(
     verifier: &Verifier,
-    wanted: u64,
+    (wanted, has_new_seeds): (u64, bool),
     threads: usize,
     prepare: &dyn Fn(Variation) -> Job<'a, Outcome<T>>,
     on_progress: &mut dyn FnMut(&Verification<T>),
@@ -19,7 +20,7 @@ pub fn run_variations<'a, T: Send + 'a>(
     // These workers keep their checkpoints from one batch to the next, unlike the pool's.
     let idle = Mutex::new(Vec::new());
     let idle = &|| idle.lock().unwrap_or_else(PoisonError::into_inner);
-    verifier.verify(wanted, &mut |so_far, batch| {
+    verifier.verify(wanted, has_new_seeds, &mut |so_far, batch| {
         on_progress(so_far);
         let mut jobs = batch.iter().map(|variation| -> Job<'_, _> {
             let run = prepare(variation.clone());
@@ -41,26 +42,28 @@ pub fn run_variations<'a, T: Send + 'a>(
     })
 }
 
-/// Returns the seeds of the runs with other faults. Variations use those between them and `seed`.
-pub fn other_seeds(seed: u64, count: u64) -> impl Iterator<Item = u64> {
-    (0..count).map(move |number| seed.wrapping_add((1 << 20) + number))
-}
-
-/// Adds `runs` with other random faults to a `result` without a failure, until the failure recurs.
-pub fn run_other_faults<'a, T: Send + 'a>(
+/// Adds runs of the original scenario to `result` while it needs them, and calls `on_progress` after
+/// each. `seed` is the failure's, and `prepare` returns the job that runs and evaluates a new one.
+pub fn run_new_seeds<'a, T: Send + 'a>(
     result: &mut Verification<T>,
+    seed: u64,
     threads: usize,
-    runs: &mut dyn Iterator<Item = Job<'a, Outcome<T>>>,
+    prepare: &dyn Fn(u64) -> Job<'a, Outcome<T>>,
+    on_progress: &mut dyn FnMut(&Verification<T>),
 ) {
-    if result.has_only_other_bugs() {
-        in_order(threads, runs, &mut |outcome| {
-            result.add_other(outcome);
-            match result.has_only_other_bugs() {
-                true => Continue(()),
-                false => Break(()),
-            }
-        });
+    if !result.needs_new_seed() {
+        return;
     }
+    // Variations use the seeds between the failure's and these.
+    let mut jobs = (1 << 20..).map(|number| prepare(seed.wrapping_add(number)));
+    in_order(threads, &mut jobs, &mut |outcome| {
+        result.add_other(outcome);
+        on_progress(result);
+        match result.needs_new_seed() {
+            true => Continue(()),
+            false => Break(()),
+        }
+    });
 }
 
 /// The result of verifying one failure. `zabsim verify --json` prints all fields except `text`.
@@ -75,6 +78,9 @@ pub struct Verified {
     other_runs: u64,
     failed: usize,
     failed_otherwise: usize,
+    /// The number of runs that must miss the bug, if the verdict is undecided for lack of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub runs_needed: Option<u64>,
     /// The violation of the first variation that failed, if one did.
     pub violation: Option<String>,
     /// The parts that only the text report needs.
@@ -108,6 +114,7 @@ impl Verified {
             other_runs: result.other_runs,
             failed,
             failed_otherwise,
+            runs_needed: result.lacks_passes().then(|| result.passes_needed()),
             violation,
             text: VerifiedText {
                 summary: result.summary(),

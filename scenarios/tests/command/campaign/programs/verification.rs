@@ -135,3 +135,58 @@ fn a_stored_situation_and_an_older_cause_apply_after_a_blank_line() {
         test_dir.assert_exit(code, "verify app.toml --runs 2");
     }
 }
+
+/// Fails in one run of eight, after a pause of any length.
+const RARE: &str = "sleep 1; echo >lease; sleep 5
+    [ $(od -An -N1 -tu1 /dev/urandom) -ge 32 ] || { echo ERROR: reused cursor; exit 1; }; sleep 99";
+
+#[test]
+fn a_rare_bug_needs_the_runs_of_its_rate() {
+    let test_dir = TestDir::new();
+    test_dir.write_file("app.toml", SCENARIO);
+    test_dir.write_file("app.sh", RARE);
+    test_dir.assert_exit(5, "campaign app.toml --seeds 1..24 --no-shrink --out found");
+    // This edit only changes the random number that each seed gets.
+    test_dir.write_file("app.sh", &format!("head -c 9 /dev/urandom >id; {RARE}"));
+    test_dir.assert_exit(1, "verify found --runs 1");
+
+    test_dir.write_file("app.sh", &RARE.replace("exit 1", ":"));
+    let text = test_dir.printed(0, "verify found --runs 1");
+    assert!(text.contains(" of 24 runs, so it would survive "), "{text}");
+
+    let mut summary = test_dir.summary("found");
+    summary.runs = 100_000;
+    let json = serde_json::to_string(&summary).expect("a summary serializes");
+    test_dir.write_file("found/summary.json", &json);
+    let text = test_dir.printed(6, "verify found --runs 1");
+    assert!(
+        text.contains("by luck") && text.contains("pass --runs "),
+        "{text}"
+    );
+}
+
+#[test]
+fn an_edited_workload_is_reported_and_used_on_request() {
+    let test_dir = TestDir::new();
+    let write = |kind: &str, pause: &str| {
+        let text = format!(
+            "name = 'lock'\nclients = 5\nduration = '20s'\nsession_timeout = '3s'\n\
+             [[workload]]\nkind = '{kind}'\nkeys = 1\nhold = ['1s', '2s']\n\
+             [[fault]]\nat = '4s'\ndo = {{ client_pause = [1, 2, 3, 4] }}\nfor = '{pause}'"
+        );
+        test_dir.write_file("lock.toml", &text);
+    };
+    let flawed = "article-lock-deleted-by-path";
+    write(flawed, "6s");
+    test_dir.assert_exit(1, "run lock.toml --seed 3 --out saved");
+    let warnings = || {
+        let output = test_dir.assert_exit(1, "verify saved --runs 1");
+        String::from_utf8_lossy(&output.stderr).into_owned()
+    };
+    assert_eq!(warnings(), "");
+    write(flawed, "1s");
+    assert!(warnings().contains("`zabsim campaign lock.toml`"));
+    write("lock", "6s");
+    assert!(warnings().contains("pass --with lock.toml"));
+    test_dir.assert_exit(0, "verify saved --runs 4 --with lock.toml");
+}

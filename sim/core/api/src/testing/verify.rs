@@ -244,7 +244,7 @@ mod tests {
         run(verifying(None), 0);
         // The variations come first, and all pass.
         let message = run(verifying(Some(1)), super::DEFAULT_RUNS.get() * 3 / 2);
-        assert!(message.contains("recurs with other faults"), "{message}");
+        assert!(message.contains("recurs with a new seed"), "{message}");
     }
 
     #[test]

@@ -3,12 +3,12 @@
 use super::case::{Case, Code};
 use crate::pool::Job;
 use crate::subject::Subject;
-use crate::verify::{other_seeds, run_other_faults, run_variations};
+use crate::verify::{run_new_seeds, run_variations};
 use std::sync::Arc;
 use zabsim_engine::run::RunOutcome;
 use zabsim_engine::spec::Trigger;
 use zabsim_engine::verification::{
-    Original, Outcome, Situation, Variation, Verification, Verifier,
+    Background, Original, Outcome, Relation, Situation, Variation, Verification, Verifier,
 };
 use zabsim_types::cause::Cause;
 
@@ -43,6 +43,7 @@ pub fn verify(
         cause,
         behavior,
         situation,
+        background: Background::default(),
     };
     let earliest_us = case.earliest_us();
     let job = |variation: Variation| -> Job<'_, _> {
@@ -78,22 +79,32 @@ pub fn verify(
         }
         job(variation)
     };
-    let mut result = run_variations(verifier, effort.runs, effort.threads, &prepare, &mut |_| {});
-    if let Some(test) = case.random_test().filter(|_| effort.may_stretch) {
-        let mut runs = other_seeds(case.seed, effort.runs).map(|seed| -> Job<'_, _> {
+    let test = case.random_test().filter(|_| effort.may_stretch);
+    let runs = (effort.runs, test.is_some());
+    let mut result = run_variations(verifier, runs, effort.threads, &prepare, &mut |_| {});
+    if let Some(test) = test {
+        let prepare = |seed| -> Job<'_, _> {
             let run = job(test.generate(seed).variation());
             Box::new(move |worker| {
                 let mut outcome = run(worker);
                 if let Outcome::Failed(failed) = &mut outcome {
                     // The property may also fail for a bug that the fix was never about.
                     let is_decisive = failed.details.1.report.circumstances.is_decisive;
-                    failed.is_same &= verifier.behavior.is_some() || !is_decisive;
+                    if verifier.behavior.is_none() && is_decisive {
+                        failed.relation = failed.relation.max(Relation::NewWay);
+                    }
                     failed.is_stretched = false;
                 }
                 outcome
             })
-        });
-        run_other_faults(&mut result, effort.threads, &mut runs);
+        };
+        run_new_seeds(
+            &mut result,
+            case.seed,
+            effort.threads,
+            &prepare,
+            &mut |_| {},
+        );
     }
     result
 }
