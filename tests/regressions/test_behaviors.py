@@ -3,6 +3,7 @@
 import json
 import re
 import subprocess
+import sys
 from textwrap import dedent
 
 import pytest
@@ -259,7 +260,8 @@ def test_a_stuck_thread_of_a_library_explains_the_end_of_another(project, repair
     ("threading.Event().wait()", "app stopped polling, and waits forever in `work`",
      "threading.Event().wait()"),
     ("return", "app lost its thread `work`", "time.sleep(1)"),
-    ("sessions.pop()", "app failed with IndexError in `work`", "sessions.pop()"),
+    ("sessions.pop()", "app failed with IndexError in `work` at `sessions.pop()`",
+     "sessions.pop()"),
 ])
 def test_stopped_work_is_named_by_its_thread(project, on_error, expected, line):
     program = from_file(project, WORKER.format(on_error=on_error), copies=1)
@@ -320,7 +322,85 @@ def test_a_native_crash_is_named_by_its_function(project):
         int main(void) { fputs("error: retrying\\n", stderr); flush_batch(); }"""))
     subprocess.run(["cc", "-g", "-o", project.directory / "crash", source], check=True)
     text, explanation = bug(project, {"name": "app", "run": ["./crash"]}, code=5, servers=0)
-    assert text == "app crashed in `flush_batch`" and "*missing = 1" in marked_line(explanation)
+    assert text.startswith("app crashed in `flush_batch` at `void flush_batch(void) { *missing")
+    assert text.endswith(", called from `main`") and "*missing = 1" in marked_line(explanation)
+
+
+# Each program has two bugs, which its argument selects.
+TWINS = {
+    "statements.py": """
+        import sys
+        def handle(order):
+            if sys.argv[1] == 'a':
+                return order['coupon']
+            return order['item']
+        handle({})""",
+    "callers.py": """
+        import sys
+        def retry(call):
+            return call('x')
+        def a():
+            retry(int)
+        def b():
+            retry(int)
+        globals()[sys.argv[1]]()""",
+    "group.py": """
+        import sys
+        def caught(call):
+            try:
+                call()
+            except Exception as error:
+                return error
+        def a():
+            return {}['leader']
+        def b():
+            return 1 // 0
+        def flush():
+            raise ConnectionError('closed')
+        raise ExceptionGroup('failed', [caught(globals()[sys.argv[1]]), caught(flush)])""",
+    "statements.rs": """
+        fn main() {
+            let items: Vec<u8> = Vec::new();
+            match std::env::args().any(|argument| argument == "a") {
+                true => drop(items[3].to_string()),
+                false => drop(items[4].to_string()),
+            }
+        }""",
+    "generics.go": """
+        package main
+        import ("math/rand"; "os")
+        func a[T any](items []T) T { return items[rand.Intn(len(items))] }
+        func b[T any](items []T) T { return items[rand.Intn(len(items))] }
+        func main() { if os.Args[1] == "a" { a([]int{}) } else { b([]int{}) } }""",
+}
+COMPILERS = {"rs": ["rustc", "-o", "twins"], "go": ["go", "build", "-o", "twins"]}
+
+
+@pytest.mark.parametrize("file", TWINS)
+def test_an_entry_survives_an_edit_and_covers_no_similar_bug(project, file):
+    compiler = COMPILERS.get(file.split(".")[1])
+
+    def program(argument, blank_lines=0):
+        path = project.write(file, "\n" * blank_lines + dedent(TWINS[file]))
+        if compiler:
+            subprocess.run([*compiler, file], cwd=project.directory, check=True)
+        command = ["./twins"] if compiler else [sys.executable, str(path)]
+        return {"name": "app", "run": [*command, argument]}
+
+    text, _ = bug(project, program("a"), code=5, servers=0)
+    accept = [{"property": "program", "behavior": text, "reason": "known"}]
+    for argument, code in [("a", 0), ("b", 5)]:
+        project.scenario(program(argument, blank_lines=3), servers=0, accept=accept)
+        project.zabsim("run", "app.toml", code=code)
+
+
+def test_an_entry_of_an_earlier_release_matches_and_warns_if_it_covers_several_bugs(project):
+    source = "import os\nif os.urandom(1)[0] % 2:\n    {}['a']\n{}['b']"
+    accept = [{"property": "program", "behavior": "app failed with KeyError in `<module>`",
+               "reason": "known"}]
+    project.scenario(from_file(project, source, copies=1), accept=accept)
+    project.zabsim("campaign", "app.toml", "--seeds", "1..8", "--out", "found")
+    assert "entry covers 2 bugs" in (project.directory / "found/summary.txt").read_text()
 
 
 def test_source_lines_have_no_secrets(project):

@@ -50,6 +50,8 @@ pub struct Baseline {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Known {
     Exactly,
+    /// Only by the former text of its behavior, which several bugs can share.
+    Formerly,
     /// Only by what an earlier release has recorded, which several bugs can share.
     Roughly,
 }
@@ -199,6 +201,10 @@ impl Baseline {
         if behavior.is_some_and(|behavior| self.knows_behavior(&behavior.text, &symptom)) {
             return Some(Known::Exactly);
         }
+        let former = behavior.and_then(|behavior| behavior.former_text.as_ref());
+        if former.is_some_and(|text| self.knows_behavior(text, &symptom)) {
+            return Some(Known::Formerly);
+        }
         let is_released = self.released(&symptom).is_some();
         let members = Vec::from_iter(causes.iter().flat_map(|cause| &cause.members));
         let is_known = match members[..] {
@@ -220,7 +226,9 @@ impl Baseline {
         let new = others.find(|(key, other)| {
             let is_known = match &other.symptom {
                 Some(symptom) => {
-                    self.knows_behavior(key, symptom) || self.released(symptom).is_some()
+                    let mut texts = [*key].into_iter().chain(&other.former_text);
+                    texts.any(|text| self.knows_behavior(text, symptom))
+                        || self.released(symptom).is_some()
                 }
                 None => self.knows(key),
             };
@@ -284,13 +292,18 @@ impl Baseline {
                     let other = quoted(&it.message);
                     format!("\nFailure {id} is known, but its runs have a new one: {other}\n")
                 });
-                return other.or((known == Known::Roughly).then(|| {
-                    format!(
-                        "\nwarning: failure {id} counts as known by its fingerprint and circumstances \
-                         alone, because an earlier release recorded no behavior for it\n\
-                         hint: pass this campaign to --after from now on\n"
-                    )
-                }));
+                let reason = match known {
+                    Known::Exactly => return other,
+                    Known::Formerly => "the less precise behavior that an earlier release recorded",
+                    Known::Roughly => {
+                        "its fingerprint and circumstances alone, because an earlier release \
+                         recorded no behavior for it"
+                    }
+                };
+                return other.or(Some(format!(
+                    "\nwarning: failure {id} counts as known by {reason}\n\
+                     hint: pass this campaign to --after from now on\n"
+                )));
             }
             let old = self.coarse.iter().find(|old| resembles(new, old))?;
             Some(format!(

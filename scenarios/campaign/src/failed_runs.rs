@@ -265,6 +265,7 @@ impl FailedRuns {
                         fingerprint: failure.fingerprint.clone(),
                         message: failure.others[symptom].clone(),
                         symptom: (symptom != identity).then(|| symptom.clone()),
+                        former_text: named.and_then(|(_, behavior)| behavior.former_text.clone()),
                     };
                     (identity.clone(), other)
                 });

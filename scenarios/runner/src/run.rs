@@ -264,6 +264,8 @@ pub fn run_as(
         .as_ref()
         .and_then(|result| result.as_ref().err().map(ToString::to_string));
     let (resolved, secrets) = resolved.and_then(Result::ok).unzip();
+    context.source_lines = (resolved.as_ref().zip(secrets.clone()))
+        .map(|(resolved, secrets)| crate::sources::lines(&resolved.programs, named, secrets));
     context.secrets = secrets.filter(|_| !is_unmasked);
     context.accepted.clone_from(&scenario.accepted);
     let extra_runs = context.extra_runs.clone();

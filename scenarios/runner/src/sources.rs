@@ -6,12 +6,15 @@
 //! searched in those directories. A frame whose file is uncertain gets no lines.
 
 use std::cell::LazyCell;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs;
 use std::path::{Component, Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 use zabsim_simulator::spec::limits::CHANGES_SUFFIX;
-use zabsim_simulator::{HostFile, HostView, ProgramSpec, Redaction};
+use zabsim_simulator::spec::secrets::Mask;
+use zabsim_simulator::{HostFile, HostView, ProgramSpec, Redaction, SourceLines};
 use zabsim_store::read_bounded;
+use zabsim_types::redaction::Redactor;
 use zabsim_types::run::RunReport;
 use zabsim_types::stack::{Frame, Origin, Stack};
 
@@ -144,6 +147,41 @@ pub(super) fn of_failure(report: &RunReport, programs: &[ProgramSpec], named: &s
     }
     texts.dedup();
     texts
+}
+
+/// Returns a reader of the source lines that identify the bugs of `programs`. `named` is the path of
+/// their scenario. It searches the files once for each frame.
+pub(super) fn lines(programs: &[ProgramSpec], named: &str, secrets: Mask) -> SourceLines {
+    let (programs, named) = (programs.to_vec(), PathBuf::from(named));
+    let read = move |host: &str, frame: &Frame| {
+        let sources = Sources {
+            view: HostView::of(&programs, host, false),
+            saved: None,
+            scenario_dir: named.parent(),
+        };
+        let (frames, mut line) = (vec![frame.clone()], None);
+        sources.visit(
+            &mut [Stack {
+                error: None,
+                frames,
+            }],
+            |frame, text| {
+                let text = secrets.apply(&text);
+                let masked = Redactor::default().source(&text);
+                line = masked
+                    .lines()
+                    .nth(frame.line as usize - 1)
+                    .map(String::from);
+            },
+        );
+        line
+    };
+    let known = Mutex::new(BTreeMap::new());
+    Arc::new(move |host, frame| {
+        let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
+        let line = known.entry((host.to_owned(), frame.clone()));
+        line.or_insert_with(|| read(host, frame)).clone()
+    })
 }
 
 fn has_extension(path: &Path, extensions: &str) -> bool {

@@ -381,7 +381,8 @@ fn covers(entry: &Acceptance, report: &RunReport) -> bool {
             || report.behavior.as_ref(),
         )
     }) || (entry.behavior.as_deref().zip(report.bug()))
-        .is_some_and(|(own, bug)| is_same_text(own, bug))
+        // The text of an exception has grown since release 0.1.3, which may have saved the run.
+        .is_some_and(|(own, bug)| is_same_text(own, bug) || own.starts_with(&format!("{bug} at `")))
 }
 
 /// Reads a saved run, whose scenario still has its random faults. Warns of each edit of that

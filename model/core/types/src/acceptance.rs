@@ -59,9 +59,7 @@ impl Acceptance {
                 // One bug stops different work in different runs.
                 let is_consequence = text.is_some() && found.is_stall && !found.is_weak;
                 (is_own || is_consequence)
-                    && text
-                        .as_ref()
-                        .is_none_or(|text| is_same_text(text, &found.text))
+                    && text.as_ref().is_none_or(|text| found.is_named(text))
                     && bound.is_none_or(|bound| found.duration_us.is_some_and(|us| us <= bound))
             }),
         };

@@ -251,4 +251,7 @@ pub struct OtherFailure {
     /// The symptom of the failure, if it is listed by its behavior.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub symptom: Option<String>,
+    /// The [former text](Behavior::former_text) of that behavior, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub former_text: Option<String>,
 }

@@ -1,5 +1,6 @@
 //! The items of this crate and of the engine that other crates use.
 
+pub use crate::evaluation::behavior::SourceLines;
 pub use crate::evaluation::check::Requirements;
 pub use crate::evaluation::checks::holders::fault_free_period;
 pub use crate::evaluation::circumstances::RunCircumstances;

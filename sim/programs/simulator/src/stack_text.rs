@@ -1,6 +1,7 @@
 //! Reads the stacks that Python, the JVM, Node.js, Go and native code print, for exceptions and in
 //! dumps of their threads.
 
+use std::collections::BTreeMap;
 use zabsim_types::stack::{Frame, Origin, Stack};
 use zabsim_types::stack_traces::{
     caused_by, exception_name, failed_thread, frame_text, is_jvm_exception, is_rust_panic,
@@ -52,6 +53,14 @@ const LIBRARY_FILES: [&str; 6] = [
 const GO_RUNTIME: &str = "bufio bytes context crypto database encoding fmt internal io log net os \
     panic reflect runtime sync syscall testing time";
 
+/// The roots of its other standard packages. A module can have such a name too.
+const GO_LIBRARY: &str = "archive cmp compress container debug embed errors expvar flag go hash \
+    html image index iter maps math mime path plugin regexp slices sort strconv strings text \
+    unicode unique weak";
+
+/// The starts of further functions of runtimes, which release 0.1.3 took for the application's.
+const LATER_RUNTIME_FUNCTIONS: [&str; 2] = ["kotlinx.", "__rustc::"];
+
 /// The states of goroutines that wait without a timeout.
 const GO_WAITS: [&str; 4] = ["chan ", "sync.", "semacquire", "select (no cases)"];
 
@@ -74,16 +83,33 @@ pub struct Printed {
     pub is_writing: bool,
     /// Whether no code of the application has caught the exception.
     pub is_uncaught: bool,
+    /// The exception group to which the stack belongs, as the index of a line, and the number of its
+    /// member. In Node.js, an error is member 0 of a group with its cause or its aggregated errors.
+    pub member: Option<(usize, usize)>,
+    /// Whether Node.js has printed the stack as a property of another error.
+    pub is_nested: bool,
+    /// The source lines that Python has printed, by the file and line of their frame.
+    statements: BTreeMap<(String, u32), String>,
     /// Whether the frames were printed outermost first.
     is_python: bool,
     /// Whether any further frames belong to another thread.
     is_complete: bool,
 }
 
+impl Printed {
+    /// Returns the lines of the statement at the stack's location, if the program has printed them.
+    pub fn statement(&self) -> Option<&str> {
+        let frame = self.stack.location()?;
+        let lines = self.statements.get(&(frame.file.clone(), frame.line))?;
+        Some(lines)
+    }
+}
+
 /// Returns the stacks in `lines`, in order.
 pub fn read_stacks<'a>(lines: impl IntoIterator<Item = &'a str>) -> Vec<Printed> {
     let mut reader = Reader::default();
     for (index, line) in lines.into_iter().enumerate() {
+        reader.read_margin(index, line);
         reader.read(index, without_margin(line));
     }
     reader.finish();
@@ -100,16 +126,30 @@ struct Reader<'a> {
     panic: Option<(usize, &'a str)>,
     /// Whether the lines belong to a goroutine.
     is_go: bool,
+    /// The [member](Printed::member) of a Python exception group to which the lines belong.
+    member: Option<(usize, usize)>,
 }
 
 impl<'a> Reader<'a> {
+    /// Follows the frame that Python draws around the members of an exception group.
+    fn read_margin(&mut self, index: usize, line: &str) {
+        let text = line.trim_start();
+        if text.starts_with("+-") {
+            self.finish();
+            let (group, number) = self.member.unwrap_or((index, 0));
+            self.member = Some((group, number + 1));
+        } else if !text.starts_with('|') {
+            self.member = None;
+        }
+    }
+
     fn read(&mut self, index: usize, line: &'a str) {
         let (text, is_indented) = (line.trim(), line.starts_with([' ', '\t']));
         if self.is_go && self.read_go(line) {
             return;
         }
         if is_indented {
-            return self.read_detail(text);
+            return self.read_detail(index, text);
         }
         let (_, previous) = self.heading;
         if self.current.is_python && self.current.stack.error.is_some() {
@@ -126,7 +166,7 @@ impl<'a> Reader<'a> {
                 | previous.ends_with("following exception:")
                 && self.stacks.last().is_some_and(|last| last.is_uncaught);
         self.finish();
-        self.current.line = index;
+        (self.current.line, self.current.member) = (index, self.member);
         self.current.is_uncaught = continues || failed_thread(text).is_some();
         if is_traceback(text) {
             self.current.stack.error = Some(String::new());
@@ -179,7 +219,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads an indented line.
-    fn read_detail(&mut self, text: &str) {
+    fn read_detail(&mut self, index: usize, text: &'a str) {
         if let Some((file, rest)) = text
             .strip_prefix("File \"")
             .and_then(|rest| rest.rsplit_once("\", line "))
@@ -188,6 +228,9 @@ impl<'a> Reader<'a> {
             self.current.is_python = true;
             if !self.current.is_complete {
                 self.push(function, &format!("{file}:{line}"));
+                // A recursion prints the same statement again.
+                let place = split_place(&format!("{file}:{line}"));
+                self.current.statements.remove(&place);
             }
         } else if let Some(state) = text.strip_prefix("java.lang.Thread.State: ") {
             self.current.is_waiting = state.starts_with("BLOCKED") || state.starts_with("WAITING");
@@ -198,10 +241,31 @@ impl<'a> Reader<'a> {
         } else if self.current.is_python {
             // kazoo raises one exception in all waiting threads, and Python joins their frames.
             let last = self.current.stack.frames.last();
+            // Python underlines the failing expression, and abridges long statements and recursions.
+            let is_code = !text.chars().all(|letter| "~^ ".contains(letter))
+                && !text.starts_with("...<")
+                && !text.starts_with("[Previous line ");
+            if let Some(frame) = last.filter(|_| is_code && !self.current.is_complete) {
+                let place = (frame.file.clone(), frame.line);
+                let statement = self.current.statements.entry(place).or_default();
+                statement.extend([text, "\n"]);
+            }
             self.current.is_complete |=
                 text == SHARED_RAISE && last.is_some_and(|frame| frame.origin == Origin::Library);
+        } else if text.starts_with("Suppressed: ") || self.current.is_complete {
+            self.current.is_complete = true;
         } else if let Some(call) = frame_text(text) {
-            self.read_call(call.trim_end_matches(" {"));
+            self.read_call(call.trim_end_matches(" {").trim_end_matches(','));
+        } else if let Some(count) =
+            (text.strip_prefix("... ")).and_then(|rest| rest.strip_suffix(" more")?.parse().ok())
+        {
+            self.add_enclosing_frames(count);
+        } else if let Some(cause) = text.strip_prefix("[cause]: ") {
+            self.begin_nested(index, cause, false);
+        } else if text == "[errors]: [" {
+            self.begin_nested(index, "", true);
+        } else if self.current.is_nested && is_node_error(text) {
+            self.begin_nested(index, text, true);
         } else if let Some((_, function)) = text
             .split_once(": ")
             .filter(|(index, _)| index.parse::<u32>().is_ok())
@@ -213,6 +277,29 @@ impl<'a> Reader<'a> {
                 .retain(|frame| !frame.function.is_empty());
             self.push(function, "");
         }
+    }
+
+    /// Adds the `count` outermost frames that the JVM omits from a cause, because the exception
+    /// before it has them too. They must not become the location, which would then be the wrapper's.
+    fn add_enclosing_frames(&mut self, count: usize) {
+        let (stack, enclosing) = (&mut self.current.stack, self.stacks.last());
+        let is_own = (stack.location()).is_some_and(|frame| frame.origin == Origin::Application);
+        if let Some(enclosing) = enclosing.filter(|_| is_own) {
+            let frames = &enclosing.stack.frames;
+            let shared = frames.iter().skip(frames.len().saturating_sub(count));
+            let room = FRAMES_MAX.saturating_sub(stack.frames.len());
+            stack.frames.extend(shared.take(room).cloned());
+        }
+    }
+
+    /// Begins the stack of an error that Node.js prints inside another, under this `heading`. A cause
+    /// continues its member, and an aggregated error `is_new_member`.
+    fn begin_nested(&mut self, index: usize, heading: &'a str, is_new_member: bool) {
+        let (group, number) = *self.current.member.get_or_insert((index, 0));
+        self.finish();
+        let number = (number + usize::from(is_new_member)).max(1);
+        (self.current.line, self.current.member) = (index, Some((group, number)));
+        (self.current.is_nested, self.heading) = (true, (index, heading));
     }
 
     /// Reads what follows `at`: a frame of the JVM or Node.js, or the place of a native one.
@@ -279,6 +366,9 @@ impl<'a> Reader<'a> {
         let mut printed = std::mem::take(&mut self.current);
         self.is_go = false;
         let frames = &mut printed.stack.frames;
+        for frame in frames.iter_mut().filter(|frame| is_later_runtime(frame)) {
+            frame.origin = Origin::Runtime;
+        }
         if printed.is_python {
             // A traceback starts at the frame that has caught the exception.
             let origins = || frames.iter().map(|frame| frame.origin);
@@ -309,6 +399,12 @@ fn error(line: &str) -> String {
     short(line.into(), ERROR_CHARS_MAX)
 }
 
+/// Whether a line begins with the name of an error of Node.js, as `TypeError [CODE]: message` does.
+fn is_node_error(line: &str) -> bool {
+    let name = line.split([' ', ':']).next().unwrap_or_default();
+    name.starts_with(char::is_uppercase) && name.ends_with("Error")
+}
+
 /// Removes the time and the level that a logger has put before a JVM exception.
 fn without_log_prefix(error: &str) -> &str {
     let mut rests = error.match_indices(' ').map(|(at, _)| &error[at + 1..]);
@@ -325,6 +421,35 @@ fn split_place(place: &str) -> (String, u32) {
     };
     let found = number(place).map(|last| number(last.0).unwrap_or(last));
     found.map_or((String::new(), 0), |(file, line)| (file.into(), line))
+}
+
+/// Whether a frame belongs to a runtime, by the rules that release 0.1.3 lacked.
+fn is_later_runtime(frame: &Frame) -> bool {
+    let Frame { function, file, .. } = frame;
+    if file.ends_with(".go") {
+        let (package, directory) = (go_package(function), directory_of(file));
+        let root = package.split('/').next().unwrap_or_default();
+        // With `-trimpath`, the directory is only the package.
+        let goroot = directory.strip_suffix(package);
+        return GO_LIBRARY.split_whitespace().any(|name| name == root)
+            && goroot.is_some_and(|start| start.is_empty() || start.ends_with("/src/"));
+    }
+    // Without debug information, only the trait shows who has written `<usize as core::…>::index`.
+    let of_primitive = (function.strip_prefix('<').filter(|_| file.is_empty()))
+        .and_then(|rest| rest.split_once(" as "))
+        .filter(|(own, _)| !own.contains("::"));
+    (LATER_RUNTIME_FUNCTIONS.iter()).any(|start| function.starts_with(start))
+        || of_primitive
+            .is_some_and(|(_, rest)| rest.starts_with("core::") || rest.starts_with("std::"))
+}
+
+/// Returns the origin that release 0.1.3 gave a frame.
+pub(crate) fn former_origin(frame: &Frame) -> Origin {
+    match is_later_runtime(frame) {
+        true if frame.file.ends_with(".go") => go_origin(frame),
+        true => origin(frame),
+        false => frame.origin,
+    }
 }
 
 fn origin(frame: &Frame) -> Origin {
@@ -348,14 +473,19 @@ fn origin(frame: &Frame) -> Origin {
     }
 }
 
-fn go_origin(frame: &Frame) -> Origin {
-    let Frame { function, file, .. } = frame;
+fn go_package(function: &str) -> &str {
     let end = function.rfind('/').unwrap_or(0);
-    let package = &function[..function[end..]
-        .find('.')
-        .map_or(function.len(), |at| end + at)];
-    let directory = file.rsplit_once('/').map_or("", |(directory, _)| directory);
-    let root = package.split('/').next().unwrap_or_default();
+    let length = function[end..].find('.');
+    &function[..length.map_or(function.len(), |at| end + at)]
+}
+
+fn directory_of(file: &str) -> &str {
+    file.rsplit_once('/').map_or("", |(directory, _)| directory)
+}
+
+fn go_origin(frame: &Frame) -> Origin {
+    let (function, directory) = (&frame.function, directory_of(&frame.file));
+    let root = go_package(function).split('/').next().unwrap_or_default();
     match () {
         // The compiler wraps the call of a `go` statement in such a function.
         () if function.contains(".gowrap") => Origin::Runtime,

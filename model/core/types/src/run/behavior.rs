@@ -1,11 +1,12 @@
 //! The faulty conduct of a host. Such a *behavior* identifies an application's bug.
 //!
 //! Scenarios and campaigns store the texts of behaviors, so rewording one makes an accepted or known
-//! bug look new.
+//! bug look new, unless the behavior keeps its [former text](Behavior::former_text).
 
 use super::stack::Stack;
 use crate::Time;
 use crate::cause::digest;
+use crate::redaction::is_same_text;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -15,6 +16,9 @@ use std::collections::BTreeSet;
 pub struct Behavior {
     /// One sentence that is the same in every run with this bug.
     pub text: String,
+    /// The text that release 0.1.3 gave this behavior, if it differs. Several bugs can share it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub former_text: Option<String>,
     /// Whether the text says so little that it may describe several bugs.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_weak: bool,
@@ -52,10 +56,20 @@ impl Behavior {
         digest([&*self.text])
     }
 
-    /// Whether the text differs from `earlier` at most in the names of functions, which an edit can
-    /// change.
+    /// Iterates over the text, and the former text if there is one.
+    pub fn texts(&self) -> impl Iterator<Item = &String> {
+        [&self.text].into_iter().chain(&self.former_text)
+    }
+
+    /// Whether a `stored` text, which any release may have written, names this behavior.
+    pub fn is_named(&self, stored: &str) -> bool {
+        self.texts().any(|text| is_same_text(text, stored))
+    }
+
+    /// Whether the text differs from `earlier` at most from its first quotation of code on, which an
+    /// edit can change.
     pub fn may_be_renamed(&self, earlier: &str) -> bool {
-        (self.text.split('`').step_by(2)).eq(earlier.split('`').step_by(2))
+        (self.texts()).any(|text| text.split('`').next() == earlier.split('`').next())
     }
 
     /// Returns the behavior without its site, which only a saved run needs.

@@ -173,7 +173,7 @@ pub struct Accepted {
     /// The programs that they ended for good.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub ended: BTreeSet<String>,
-    /// The texts of their behaviors, if the entry names only a circumstance.
+    /// The texts of their behaviors, if the entry has only a circumstance or a former text.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub behaviors: BTreeSet<String>,
 }

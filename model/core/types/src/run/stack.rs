@@ -77,24 +77,30 @@ pub struct Frame {
 }
 
 impl Frame {
-    /// Returns the function without its package path, and without the numbers of closures, which
-    /// unrelated edits change.
+    /// Returns the function without its package path and type arguments, and without the numbers of
+    /// closures and loop bodies, which unrelated edits change. A trait's method is named by its type.
     pub fn name(&self) -> String {
-        let function = self
-            .function
-            .split('<')
-            .next()
-            .filter(|name| !name.is_empty());
-        let function = function.unwrap_or(&self.function);
-        let function = function.rsplit('/').next().unwrap_or(function);
+        let function = without_type_arguments(&without_trait(&self.function));
+        let function = function.rsplit('/').next().unwrap_or_default();
         let separator = if function.contains("::") { "::" } else { "." };
         let is_generated = |part: &&str| {
             let stem = part.trim_end_matches(|c: char| c.is_ascii_digit());
-            part.starts_with('{')
-                || stem.len() < part.len() && ["", "func", "gowrap"].contains(&stem)
+            part.is_empty()
+                || part.starts_with('{')
+                || stem.len() < part.len() && ["", "func", "gowrap", "deferwrap"].contains(&stem)
         };
-        let mut parts =
-            Vec::from_iter(function.split(separator).filter(|part| !is_generated(part)));
+        // Go appends `-range1` to the body of a loop, and `-fm` to a method that is a value.
+        let parts = function.trim().split(separator);
+        let parts = parts.map(|part| part.split_once('-').map_or(part, |(name, _)| name));
+        Frame::short_name(
+            parts.filter(|part| !is_generated(part)).collect(),
+            separator,
+        )
+    }
+
+    /// Joins the last two `parts` of a qualified name, without the decorations of Go and the JVM.
+    #[doc(hidden)]
+    pub fn short_name(mut parts: Vec<&str>, separator: &str) -> String {
         // Go's main package says nothing.
         let first = parts
             .iter()
@@ -126,6 +132,37 @@ impl Frame {
     }
 }
 
+/// Converts Rust's `<Type as Trait>::method` and `<Type>::method` to `Type::method`.
+fn without_trait(function: &str) -> String {
+    let qualified = function
+        .strip_prefix('<')
+        .filter(|rest| rest.contains(">::"));
+    let Some(qualified) = qualified else {
+        return function.into();
+    };
+    // Only the closing bracket of the qualification remains.
+    let plain = without_type_arguments(qualified);
+    let (own, method) = plain.split_once('>').unwrap_or((&plain, ""));
+    let own = own.split(" as ").next().unwrap_or(own);
+    format!("{}{method}", own.rsplit([' ', '&']).next().unwrap_or(own))
+}
+
+/// Removes `<…>` and `[…]` after a name. Keeps names such as `<module>` and `Pool.<init>`.
+fn without_type_arguments(function: &str) -> String {
+    let (mut depth, mut previous) = (0_usize, '.');
+    let kept = function.chars().filter(|letter| {
+        let was_inside = depth > 0;
+        match (*letter, std::mem::replace(&mut previous, *letter)) {
+            ('<', '.') | ('>', '-') => {}
+            ('<' | '[', _) => depth += 1,
+            ('>' | ']', _) => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        !was_inside && depth == 0
+    });
+    kept.collect()
+}
+
 /// Formats the frame as in `` `lead` (leader.py:6) ``.
 impl fmt::Display for Frame {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -152,6 +189,20 @@ mod tests {
             ("app::lock::acquire::{{closure}}", "lock::acquire"),
             ("app::Pool::take<u8>", "Pool::take"),
             ("sha256", "sha256"),
+            ("main.oldest[...]", "oldest"),
+            ("main.(*Pool[...]).take.deferwrap1", "Pool.take"),
+            ("main.walk-range1", "walk"),
+            ("example.org/job-queue/store.Put", "store.Put"),
+            ("shop.Pool.<init>", "Pool.<init>"),
+            ("Pool.take [as next]", "Pool.take"),
+            ("<app::Export as app::Task>::run", "Export::run"),
+            (
+                "<&mut app::Job<u8> as app::Task<fn() -> u8>>::run::{closure#0}",
+                "Job::run",
+            ),
+            ("<app::Pool<alloc::string::String>>::take", "Pool::take"),
+            ("app::first::<u8>", "app::first"),
+            ("Pool<int>::take", "Pool::take"),
         ] {
             let frame = Frame {
                 function: function.into(),

@@ -37,7 +37,7 @@ pub fn unmatched_entries(
     }))
 }
 
-/// The behaviors that each entry with only a circumstance has covered, by the entry's label.
+/// The behaviors that each entry has covered without having their text, by the entry's label.
 pub type CoveredBugs = BTreeMap<String, BTreeSet<String>>;
 
 /// Returns the bugs that the entries have covered in one run.
@@ -70,7 +70,7 @@ pub fn wide_entries(covered: &CoveredBugs) -> Vec<String> {
         );
         format!(
             "an [[accept]] entry covers {} bugs: {label}{lines}\n\
-             hint: replace its `when` by the `behavior` that you mean to accept",
+             hint: give it the `behavior` that you mean to accept",
             bugs.len()
         )
     }))
@@ -88,7 +88,7 @@ pub(super) fn mismatches(report: &RunReport) -> BTreeMap<String, String> {
             return Some(format!("the violated property is {check}"));
         }
         if let Some((wanted, behavior)) = entry.behavior.as_ref().zip(behavior)
-            && *wanted != behavior.text
+            && !behavior.is_named(wanted)
         {
             return Some(format!("the behavior is {}", quoted(&behavior.text)));
         }

@@ -179,7 +179,7 @@ impl Verifier {
                 false => report.other_behaviors.get(&symptom),
             };
             let is_listed = other_bugs.iter().any(|bug| match behavior {
-                Some(behavior) => is_same_text(&behavior.text, bug),
+                Some(behavior) => behavior.is_named(bug),
                 None => *bug == symptom,
             });
             (!is_listed).then_some((&finding.check, behavior))
@@ -188,7 +188,7 @@ impl Verifier {
         let is_strong = report.behavior.is_some() && behaviors().all(|found| !found.is_weak);
         let is_listed = unlisted.is_empty() && !findings.is_empty();
         let is_same = match self.behavior.as_ref().zip(report.behavior.as_ref()) {
-            Some((known, _)) if behaviors().any(|found| is_same_text(&found.text, known)) => true,
+            Some((known, _)) if behaviors().any(|found| found.is_named(known)) => true,
             _ if is_listed && is_strong => false,
             Some((known, first)) => {
                 (first.is_weak || behaviors().any(|found| found.may_be_renamed(known)))

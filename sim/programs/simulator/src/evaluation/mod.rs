@@ -5,6 +5,7 @@
 //! ```
 //!
 //! This module reads only recorded data, so a replay without the programs gives the same results.
+//! The exception is the source line in a behavior, which a replay takes from the saved report.
 
 pub(crate) mod accept;
 pub(crate) mod behavior;
@@ -19,6 +20,7 @@ pub(crate) mod unclaimed;
 pub use accept::remove_accepted;
 
 use crate::spec::programs::ClaimSpec;
+use behavior::SourceLines;
 use check::{Check, Requirements, Run, Warning};
 use circumstances::RunCircumstances;
 use final_state::{Examiner, FinalProcesses};
@@ -37,6 +39,7 @@ pub(crate) struct Evaluation {
     /// The claims that the programs declare.
     pub(crate) claims: Vec<ClaimSpec>,
     pub(crate) processes: FinalProcesses,
+    pub(crate) source_lines: Option<SourceLines>,
 }
 
 impl Evaluation {

@@ -3,6 +3,7 @@
 use super::extra_runs::ExtraRuns;
 use crate::checkpoints::Checkpoints;
 use crate::debugger::Debugger;
+use crate::evaluation::behavior::SourceLines;
 use crate::hosts::StartImages;
 use crate::spec::programs::ClaimSpec;
 use crate::spec::secrets::Mask;
@@ -28,6 +29,8 @@ pub struct RunContext {
     pub accepted: Vec<Acceptance>,
     /// The claims that the programs declare, which a replay needs too.
     pub claims: Vec<ClaimSpec>,
+    /// Reads the statement at which a program has failed. With `None`, no source file is read.
+    pub source_lines: Option<SourceLines>,
     /// The cache of the set to which the run belongs. With a new one, the run repeats its controls.
     pub extra_runs: ExtraRuns,
     /// The behaviors whose failures to recover need no continuation. A run with one of them is only

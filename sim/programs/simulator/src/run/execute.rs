@@ -112,6 +112,7 @@ fn with_extension(
         machine_problem: context.machine_problem,
         accepted: context.accepted,
         claims: context.claims,
+        source_lines: context.source_lines,
         keeps_hosts: context.capture.keeps_host_directories,
         train: |plan, program| _ = run(plan, 1, vec![program], RunOptions::default()),
     };

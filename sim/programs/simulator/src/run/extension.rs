@@ -2,6 +2,7 @@
 
 use super::{log_search, machine};
 use crate::checkpoints::Execution;
+use crate::evaluation::behavior::SourceLines;
 use crate::evaluation::check::Requirements;
 use crate::evaluation::circumstances::RunCircumstances;
 use crate::evaluation::final_state::{Examiner, FinalProcesses};
@@ -38,6 +39,7 @@ pub(super) struct HostExtension {
     /// The violations that do not fail the run.
     pub(super) accepted: Vec<Acceptance>,
     pub(super) claims: Vec<ClaimSpec>,
+    pub(super) source_lines: Option<SourceLines>,
     /// Whether the caller receives the directories and processes of the hosts.
     pub(super) keeps_hosts: bool,
     /// Executes a training run. The classes that it loads form the JVM's class data sharing
@@ -121,6 +123,7 @@ impl Extension for HostExtension {
                 index,
                 circumstances,
                 claims: self.claims.clone(),
+                source_lines: self.source_lines.clone(),
                 processes: FinalProcesses::new(hosts, self.secrets.clone().unwrap_or_default()),
             }));
         }

@@ -27,6 +27,7 @@ impl RunOptions {
             machine_problem: self.context.machine_problem.clone(),
             accepted: self.context.accepted.clone(),
             claims: self.context.claims.clone(),
+            source_lines: self.context.source_lines.clone(),
             extra_runs: self.context.extra_runs.clone(),
             confirmed_bugs: self.context.confirmed_bugs.clone(),
             checkpoints: None,

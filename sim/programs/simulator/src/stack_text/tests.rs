@@ -125,3 +125,66 @@ fn an_exception_that_two_threads_raise_belongs_to_the_last() {
     let text = format!("Traceback (most recent call last):\n{last}{raiser}{first}{raiser}Lost\n");
     assert_eq!(read(&text), ["Lost `publish` (a.py:3)"]);
 }
+
+#[test]
+fn the_standard_libraries_are_no_location() {
+    let go = |directory: &str| {
+        read(&format!(
+            "panic: invalid\n\ngoroutine 1 [running]:\nmath/rand.Intn(0x0)\n\t{directory}/rand.go:7\n\
+             main.pick[...](...)\n\t/src/a.go:5\n"
+        ))
+    };
+    for directory in ["/usr/lib/go/src/math/rand", "math/rand"] {
+        assert_eq!(go(directory), ["uncaught panic: invalid `pick` (a.go:5)"]);
+    }
+    assert_eq!(
+        go("/work/rand"),
+        ["uncaught panic: invalid `rand.Intn` (rand.go:7)"]
+    );
+    let stripped = "thread 'main' (7) panicked at a.rs:3:5:\nfull\nstack backtrace:\n   \
+        0: __rustc::rust_begin_unwind\n   1: <usize as core::slice::SliceIndex<[u8]>>::index\n   \
+        2: <app::Export as app::Task>::run\n";
+    assert_eq!(read(stripped), ["uncaught panic: full `Export::run`"]);
+}
+
+#[test]
+fn a_jvm_cause_has_its_callers_and_no_suppressed_frames() {
+    let text = "java.lang.RuntimeException: a\n\tat A.wrap(A.java:9)\n\tat A.main(A.java:2)\n\
+        \tSuppressed: java.io.IOException: b\n\t\tat A.close(A.java:5)\n\t\t... 1 more\n\
+        Caused by: java.io.IOException: c\n\tat A.retry(A.java:7)\n\t... 1 more\n";
+    let names = |printed: Printed| Vec::from_iter(printed.stack.frames.iter().map(Frame::name));
+    let found = Vec::from_iter(read_stacks(text.lines()).into_iter().map(names));
+    assert_eq!(found, [["A.wrap", "A.main"], ["A.retry", "A.main"]]);
+}
+
+#[test]
+fn node_prints_causes_and_aggregated_errors_inside_an_error() {
+    let text = "AggregateError: all\n    at start (/a.js:9:1) {\n  [errors]: [\n    Error: late\n        \
+        at poll (/a.js:5:1) {\n      [cause]: RangeError: low\n          at wait (/a.js:4:1)\n    },\n    \
+        TypeError: x\n        at parse (/a.js:2:1)\n  ]\n}\n";
+    let expected = [
+        "AggregateError: all `start` (a.js:9)",
+        "Error: late `poll` (a.js:5)",
+        "RangeError: low `wait` (a.js:4)",
+        "TypeError: x `parse` (a.js:2)",
+    ];
+    assert_eq!(read(text), expected);
+    let members = read_stacks(text.lines())
+        .into_iter()
+        .map(|printed| printed.member);
+    assert_eq!(
+        Vec::from_iter(members),
+        [0, 2, 2, 3].map(|number| Some((2, number)))
+    );
+}
+
+#[test]
+fn python_prints_the_statement_of_a_frame() {
+    let frame =
+        "  File \"/app/a.py\", line 3, in walk\n    walk(tree[\n    ~~~~^^^^^^\n        key])\n";
+    let text = format!("Traceback (most recent call last):\n{frame}{frame}KeyError: 3\n");
+    assert_eq!(
+        read_stacks(text.lines())[0].statement(),
+        Some("walk(tree[\nkey])\n")
+    );
+}

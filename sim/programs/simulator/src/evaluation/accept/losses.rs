@@ -4,14 +4,13 @@
 //! lost node or watch, and everything fails because of a lost session. Any other loss is a problem of
 //! its own, and needs its own entry.
 
-use super::entry_for;
+use super::{entry_for, is_wide};
 use crate::evaluation::Evaluation;
 use crate::evaluation::behavior::Examination;
 use crate::evaluation::checks::recovery::finding_of;
 use zabsim_engine::run::RunOutcome;
 use zabsim_engine::spec::{AcceptedLoss, Departure, Inference, Loss, Signal};
 use zabsim_types::circumstances::Accepted;
-use zabsim_types::redaction::is_same_text;
 use zabsim_types::run::{CheckId, CheckKind};
 
 /// An entry that a failure to recover has used.
@@ -63,7 +62,7 @@ pub(crate) fn remove_accepted(
             is_consequence(loss, &all)
                 && named
                     .zip(behavior.as_ref())
-                    .is_none_or(|(text, own)| is_same_text(text, &own.text))
+                    .is_none_or(|(text, own)| own.is_named(text))
                 && (used.program.as_ref()).is_none_or(|program| programs.contains(program))
                 && entries[used.entry].entry.applies_in(&circumstances)
         });
@@ -86,8 +85,8 @@ pub(crate) fn count(outcome: &mut RunOutcome) {
     for loss in accepted.into_iter().flatten() {
         let entry = outcome.report.accepted.get_mut(loss.entry);
         if let Some((entry, violation)) = entry.zip(loss.violation) {
-            let is_wide = entry.entry.when.is_some() && entry.entry.behavior.is_none();
-            entry.behaviors.extend(loss.behavior.filter(|_| is_wide));
+            let covered = loss.behavior.filter(|text| is_wide(&entry.entry, text));
+            entry.behaviors.extend(covered);
             entry.add(violation);
         }
     }

@@ -10,7 +10,8 @@ use std::collections::BTreeSet;
 use zabsim_engine::run::RunOutcome;
 use zabsim_types::Time;
 use zabsim_types::behavior::Behavior;
-use zabsim_types::circumstances::Accepted;
+use zabsim_types::circumstances::{Acceptance, Accepted};
+use zabsim_types::redaction::is_same_text;
 use zabsim_types::run::{CheckKind, Class, Finding, ONLY_ACCEPTED};
 
 /// The number of an entry's violations in one run whose behaviors are compared.
@@ -41,19 +42,25 @@ fn entry_for(
     })
 }
 
-/// Counts a violation that `accepted` covers. A circumstance can cover several bugs, so an entry
-/// with only that keeps their behaviors.
+/// Whether `entry`, which has covered `behavior`, may cover other bugs too. It then has only a
+/// circumstance, or the behavior's former text.
+fn is_wide(entry: &Acceptance, behavior: &str) -> bool {
+    match &entry.behavior {
+        Some(text) => !is_same_text(text, behavior),
+        None => entry.when.is_some(),
+    }
+}
+
+/// Counts a violation that `accepted` covers. A wide entry also keeps its behavior.
 fn add_use(
     accepted: &mut Accepted,
     finding: &Finding,
     behavior: impl FnOnce() -> Option<Behavior>,
 ) {
     let entry = &accepted.entry;
-    if entry.when.is_some() && entry.behavior.is_none() && accepted.violations < COMPARED_MAX {
-        let strong = behavior().filter(|behavior| !behavior.is_weak);
-        accepted
-            .behaviors
-            .extend(strong.map(|behavior| behavior.text));
+    if (entry.when.is_some() || entry.behavior.is_some()) && accepted.violations < COMPARED_MAX {
+        let strong = behavior().filter(|found| !found.is_weak && is_wide(entry, &found.text));
+        (accepted.behaviors).extend(strong.map(|behavior| behavior.text));
     }
     accepted.add(finding.violation());
 }

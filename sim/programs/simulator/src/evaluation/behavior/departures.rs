@@ -104,9 +104,15 @@ fn blocks_its_library(stack: &Stack) -> bool {
     callers.any(|frame| called.contains(&package(frame)))
 }
 
-/// Lists the functions of `frames`, as in `` `flush`, `relay` ``.
-fn names<'a>(frames: impl Iterator<Item = &'a Frame>) -> String {
-    let names = BTreeSet::from_iter(frames.map(|frame| format!("`{}`", frame.name())));
+/// Lists the functions that a departure of threads names, as in `` `flush`, `relay` ``: where they
+/// wait, or where they began if they have ended.
+pub(super) fn names<'a>(
+    stacks: impl Iterator<Item = &'a Stack>,
+    has_ended: bool,
+    name_of: fn(&Frame) -> String,
+) -> String {
+    let frames = stacks.filter_map(if has_ended { entry } else { Stack::location });
+    let names = BTreeSet::from_iter(frames.map(|frame| format!("`{}`", name_of(frame))));
     Vec::from_iter(names).join(", ")
 }
 
@@ -298,13 +304,7 @@ impl Examination<'_> {
                     kind,
                     DepartureKind::ThreadEnded | DepartureKind::LibraryThreadEnded
                 );
-                let subject = names(stacks.iter().filter_map(|stack| {
-                    if has_ended {
-                        entry(stack)
-                    } else {
-                        stack.location()
-                    }
-                }));
+                let subject = names(stacks.iter().copied(), has_ended, Frame::name);
                 stacks.sort_by_key(|stack| place(stack));
                 stacks.dedup_by_key(|stack| place(stack));
                 let stacks = stacks.into_iter().take(STACKS_MAX).cloned().collect();

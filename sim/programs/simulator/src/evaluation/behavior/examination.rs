@@ -1,5 +1,6 @@
 //! Answers questions about what the hosts of a finished run did.
 
+use super::SourceLines;
 use super::stable_text::stable_path;
 use crate::evaluation::Evaluation;
 use crate::evaluation::circumstances::RunCircumstances;
@@ -33,6 +34,7 @@ pub(crate) struct Examination<'a> {
     pub(super) index: &'a Index,
     inputs: &'a [(Time, ExternalInput)],
     claims: &'a [ClaimSpec],
+    pub(super) source_lines: Option<&'a SourceLines>,
 }
 
 /// The result of a request, as its host has seen it.
@@ -101,6 +103,7 @@ impl<'a> Examination<'a> {
             index,
             inputs: outcome.inputs.as_ref().map_or(&[], |inputs| &inputs.inputs),
             claims: &evaluation.claims,
+            source_lines: evaluation.source_lines.as_ref(),
         }
     }
 

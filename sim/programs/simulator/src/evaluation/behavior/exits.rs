@@ -1,16 +1,16 @@
 //! Identifies the bugs that a program reports itself, by exiting or by printing a forbidden line.
 
-use super::Examination;
 use super::examination::{Reply, describe_op, time_of};
 use super::exceptions::Exception;
 use super::stable_text::stable_line;
+use super::{Examination, former};
 use crate::evaluation::index::activity::Call;
 use crate::stack_text::read_stacks;
 use zabsim_engine::spec::lines::{is_progress_report, plain_line};
 use zabsim_properties::line_field;
 use zabsim_types::behavior::{Behavior, Site, Step};
 use zabsim_types::run::Finding;
-use zabsim_types::stack::Origin;
+use zabsim_types::stack::{Frame, Origin, Stack};
 use zabsim_types::stack_traces::{exception_name, mentions_exception};
 use zabsim_types::{Op, SessionChange, Time};
 
@@ -77,7 +77,8 @@ impl Examination<'_> {
         if let Some(exception) = hidden {
             // The program has handled it, so it may also be a coincidence.
             return Some(Behavior {
-                text: format!("{text} after {}", exception.describe()),
+                text: format!("{text} after {}", self.describe(&exception)),
+                former_text: Some(format!("{text} after {}", exception.former_description())),
                 is_weak: true,
                 ..self.failure_with(exception)
             });
@@ -96,21 +97,24 @@ impl Examination<'_> {
             .pop()?
             .stack;
         stack.error = Some("a fatal signal".into());
-        let function = stack
-            .location()
-            .map(|frame| format!(" in `{}`", frame.name()));
+        let text = |stack: &Stack, name_of: fn(&Frame) -> String| {
+            let function = (stack.location()).map(|frame| format!(" in `{}`", name_of(frame)));
+            format!(
+                "{} crashed{}",
+                self.program(host),
+                function.unwrap_or_default()
+            )
+        };
         Some(Behavior {
-            is_weak: function.is_none(),
+            text: text(&stack, Frame::name) + &self.describe_call(host, &stack, None),
+            former_text: Some(text(&former::stack(&stack), former::name)),
+            is_weak: stack.location().is_none(),
             site: Some(Site {
                 host: self.hosts[host].name.clone(),
                 at,
                 step: Step::Exception(vec![stack]),
             }),
-            ..Behavior::new(format!(
-                "{} crashed{}",
-                self.program(host),
-                function.unwrap_or_default()
-            ))
+            ..Behavior::default()
         })
     }
 

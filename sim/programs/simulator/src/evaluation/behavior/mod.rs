@@ -8,14 +8,17 @@ pub(crate) mod departures;
 mod examination;
 mod exceptions;
 mod exits;
+mod former;
 mod items;
 mod lost_state;
 mod overlaps;
 mod skipped_changes;
 mod stable_text;
 mod stalls;
+mod statements;
 
 pub(crate) use examination::Examination;
+pub use statements::SourceLines;
 
 use examination::time_of;
 use stable_text::stable_line;
@@ -120,6 +123,9 @@ impl Examination<'_> {
         };
         let mut behavior = found.unwrap_or_else(|| self.symptom(finding, kind));
         behavior.text = self.without_replica_number(behavior.text);
+        behavior.former_text = (behavior.former_text.take())
+            .map(|text| self.without_replica_number(text))
+            .filter(|text| *text != behavior.text);
         behavior.is_stall = is_stall;
         behavior.trigger = self
             .circumstances

@@ -1,13 +1,14 @@
 //! Identifies the bug that stopped some work. The rules come in the order of causes: a lost thread
 //! explains a lost session, and that explains a lost node.
 
+use super::departures::names;
 use super::examination::Reply;
 use super::exceptions::Exception;
-use super::{Examination, Kind};
+use super::{Examination, Kind, former};
 use std::collections::BTreeMap;
 use zabsim_engine::spec::{Departure, DepartureKind};
 use zabsim_model::holders::terms;
-use zabsim_types::behavior::Behavior;
+use zabsim_types::behavior::{Behavior, Step};
 use zabsim_types::run::Finding;
 use zabsim_types::{HistoryKind, SessionChange, Time};
 
@@ -234,7 +235,17 @@ impl Examination<'_> {
             DepartureKind::Waits => "waits forever in",
             DepartureKind::KeepsPrinting => "stopped working, and keeps printing",
         };
+        let former_text = (!site.stacks().is_empty()).then(|| {
+            let stacks = Vec::from_iter(site.stacks().iter().map(former::stack));
+            let names = names(
+                stacks.iter(),
+                matches!(site.step, Step::Ended(_)),
+                former::name,
+            );
+            format!("{} {predicate} {names}", self.program(host))
+        });
         Some(Behavior {
+            former_text,
             // A correct consumer waits too, if its producer has stopped.
             is_weak: kind >= DepartureKind::StoppedPolling,
             site: Some(site.clone()),
