@@ -412,17 +412,25 @@ def test_source_lines_have_no_secrets(project):
     assert "password = '***" in explanation and "horse" not in explanation
 
 
-def test_an_entry_with_only_a_circumstance_warns_if_it_covers_several_bugs(project):
+def test_an_entry_with_only_a_circumstance_covers_no_programming_error(project):
     source = """
         import os
         def step(zk, second):
-            fresh or (os.urandom(1)[0] % 2 and {}['a'] or [][0])
+            if not fresh and os.urandom(1)[0] % 2:
+                raise RuntimeError('the lease ran out')
+            if not fresh:
+                raise {other}('the session is gone')
         run(step)"""
     accept = [{"property": "program", "when": "app lost its session", "reason": "known"}]
-    program = from_file(project, source, copies=1)
-    project.scenario(program, servers=1, fault=[EXPIRE_ALL], accept=accept)
-    project.zabsim("campaign", "app.toml", "--seeds", "1..8", "--out", "found")
-    assert "entry covers 2 bugs" in (project.directory / "found/summary.txt").read_text()
+    for other, code, expected in [
+        ("ValueError", 0, "entry covers 2 bugs"), ("IndexError", 5, "failed with IndexError"),
+    ]:
+        program = from_file(project, source.format(other=other), copies=1)
+        project.scenario(program, servers=1, fault=[EXPIRE_ALL], accept=accept)
+        out = f"found-{code}"
+        project.zabsim("campaign", "app.toml", "--seeds=1..8", "--out", out, "--no-shrink",
+                       code=code)
+        assert expected in (project.directory / out / "summary.txt").read_text()
 
 
 def test_verify_excuses_another_bug_only_if_the_campaign_had_it(project):

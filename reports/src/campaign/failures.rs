@@ -6,7 +6,6 @@ use crate::violation::format_message;
 use crate::visible;
 use std::fmt::Write;
 use zabsim_types::campaign::Failure;
-use zabsim_types::fingerprint::EnsemblePhase;
 use zabsim_types::insights::{CauseEvidence, FailureCause, Insights};
 use zabsim_types::summary::Summary;
 use zabsim_types::{counted, grouped};
@@ -40,13 +39,7 @@ pub(super) fn render(summary: &Summary, insights: &Insights, dir: Option<&str>, 
         let is_new = new.is_some_and(|new| {
             new.len() < summary.failures.len() && new.contains(&failure.fingerprint)
         });
-        render_failure(
-            index + 1,
-            is_new,
-            (failure, insights),
-            (summary.commit.contains(','), dir),
-            out,
-        );
+        render_failure(index + 1, is_new, (failure, insights), (summary, dir), out);
         for other in insights.unlisted_failures(summary, failure) {
             line!(out, "   With      {}", visible(&other.message));
             line!(out, "             {}", typed(&other.run.reproduce));
@@ -60,16 +53,16 @@ const COARSE_NOTE: &str =
     "Coarse fingerprint from an older version: these runs may have failed in different ways.";
 
 /// Appends one failure's description and the commands that reproduce it. The heading starts with
-/// `number`, followed by `NEW:` if `is_new` is set. If `shows_commits` is set, each command also
-/// shows its run's commit.
+/// `number`, followed by `NEW:` if `is_new` is set. If the campaign has several commits, each
+/// command also shows its run's.
 fn render_failure(
     number: usize,
     is_new: bool,
     (failure, insights): (&Failure, &Insights),
-    (shows_commits, dir): (bool, Option<&str>),
+    (summary, dir): (&Summary, Option<&str>),
     out: &mut String,
 ) {
-    let (fingerprint, cause) = insights.cause_of(failure);
+    let cause = insights.cause_of(failure);
     let new_marker = if is_new { "NEW: " } else { "" };
     let mut runs = match failure.runs {
         1 => "one run".to_string(),
@@ -77,9 +70,11 @@ fn render_failure(
     };
     let suspected = cause.and_then(|cause| insights.suspected.get(&cause.behavior.as_ref()?.text));
     runs.extend(suspected.map(|count| format!(", and suspected in {} more", grouped(*count))));
-    let phase = phase_label(failure).map_or(String::new(), |it| format!("; {it}"));
     let (check, verdict) = (&failure.check, &failure.verdict);
-    let heading = format!("{check} ({verdict}), in {runs}{phase}; fingerprint {fingerprint}");
+    let heading = format!(
+        "{check} ({verdict}), in {runs}; bug {}",
+        summary.bug_id(failure)
+    );
     match cause.and_then(FailureCause::title) {
         Some(title) => line!(
             out,
@@ -107,7 +102,7 @@ fn render_failure(
     }
     for (index, run) in failure.seeds.iter().enumerate() {
         let label = if index == 0 { "Reproduce" } else { "Also     " };
-        let commit_note = match shows_commits {
+        let commit_note = match summary.commit.contains(',') {
             true => format!("   # at commit {}", run.commit),
             false => String::new(),
         };
@@ -194,9 +189,4 @@ pub(super) fn tags(cause: &FailureCause) -> Vec<(&'static str, String)> {
             }),
     );
     tags
-}
-
-/// Names the ensemble's phase at a failure, unless it is unknown or irrelevant.
-pub(super) fn phase_label(failure: &Failure) -> Option<String> {
-    (failure.phase != EnsemblePhase::Unknown.word()).then(|| format!("phase: {}", failure.phase))
 }

@@ -26,7 +26,11 @@ pub fn junit(summary: &Summary) -> Result<String, Error> {
             suite.add_test_case(TestCase::new(name, TestCaseStatus::success()));
         }
         for failure in scenario_failures {
-            suite.add_test_case(failed_test_case(failure, &scenario.name));
+            suite.add_test_case(failed_test_case(
+                failure,
+                &summary.bug_id(failure),
+                &scenario.name,
+            ));
         }
         report.add_test_suite(suite);
     }
@@ -38,7 +42,7 @@ pub fn junit(summary: &Summary) -> Result<String, Error> {
 }
 
 /// Builds the test case of a failure, with the commands that reproduce it in `scenario`.
-fn failed_test_case(failure: &Failure, scenario: &str) -> TestCase {
+fn failed_test_case(failure: &Failure, bug_id: &str, scenario: &str) -> TestCase {
     let kind = match failure.verdict.as_str() {
         "fail" | "stuck" | "diverged" => NonSuccessKind::Failure,
         _ => NonSuccessKind::Error,
@@ -57,7 +61,7 @@ fn failed_test_case(failure: &Failure, scenario: &str) -> TestCase {
         failure.message,
         commands.join("\n")
     )));
-    let name = format!("{} {}", failure.check, failure.fingerprint);
+    let name = format!("{} {bug_id}", failure.check);
     TestCase::new(shown(&name), status)
 }
 

@@ -185,7 +185,7 @@ fn failure_entry(failure: &Failure, page: &CampaignPage<'_>, insights: &Insights
         n => format!("{} runs", grouped(n)),
     };
     let other_runs = failure.seeds.iter().skip(1);
-    let (fingerprint, cause) = insights.cause_of(failure);
+    let cause = insights.cause_of(failure);
     // Show the shrunk scenario expanded only if there are few failures.
     let is_open = page.summary.failures.len() <= 2;
     html! {
@@ -195,9 +195,7 @@ fn failure_entry(failure: &Failure, page: &CampaignPage<'_>, insights: &Insights
             div.tags {
                 @if title.is_some() { span.theirs { (visible(&failure.check)) } }
                 span { (visible(&failure.verdict)) " in " (runs) }
-                @if let Some(phase) = super::failures::phase_label(failure) { span { (visible(&phase)) } }
-                span { "fingerprint " (visible(fingerprint)) }
-                @if let Some(cause) = cause { span { "bug " (visible(&cause.fingerprint)) } }
+                span { "bug " (visible(&page.summary.bug_id(failure))) }
                 @if page.summary.new_failures.as_ref().is_some_and(|it| it.contains(&failure.fingerprint)) { span { "new" } }
             }
             @if let Some(location) = cause.and_then(|cause| cause.location.as_ref()) { (code_section(location)) }

@@ -1,10 +1,12 @@
 //! Decides which failures of a campaign are new, by comparing it with earlier campaigns.
 //!
-//! A group of failed runs is new if any of its behaviors or symptoms is. A campaign of an earlier
-//! release has no behaviors, so the symptom and circumstances of each run decide. Those described
-//! failures differently, so this module recomputes their fingerprints. An old failure whose
-//! fingerprint cannot be recomputed is called *coarse*. A current failure that resembles a coarse
-//! one gets a note, but still counts as new.
+//! A group of failed runs is new if any of its behaviors or symptoms is. A behavior is also new if it
+//! exceeds the bound of the `[[accept]]` entry that the earlier campaigns suggest.
+//!
+//! A campaign of an earlier release has no behaviors, so the symptom and circumstances of each run
+//! decide. Those described failures differently, so this module recomputes their fingerprints. An old
+//! failure whose fingerprint cannot be recomputed is called *coarse*. A current failure that resembles
+//! a coarse one gets a note, but still counts as new.
 
 use super::files::read_summary;
 use super::files::{SUMMARY, journal_in};
@@ -17,6 +19,7 @@ use std::path::{Path, PathBuf};
 use zabsim_driver::Symptom;
 use zabsim_store::fingerprint as stored;
 use zabsim_types::Error;
+use zabsim_types::behavior::Behavior;
 use zabsim_types::campaign::Failure;
 use zabsim_types::cause::Cause;
 use zabsim_types::circumstances::circumstance_hash;
@@ -25,7 +28,7 @@ use zabsim_types::insights::{FailureCause, Insights, Member, OtherFailure, Prope
 use zabsim_types::redaction::is_same_text;
 use zabsim_types::summary::Summary;
 use zabsim_types::symptom::{has_other_failures, symptom};
-use zabsim_types::text::quoted;
+use zabsim_types::text::{duration, quoted, rounded_duration};
 use zabsim_types::visible::shown;
 
 /// The failures that earlier campaigns had.
@@ -35,8 +38,8 @@ pub struct Baseline {
     symptoms: BTreeSet<Symptom>,
     /// The old failures whose fingerprints could not be recomputed.
     coarse: Vec<Failure>,
-    /// The texts of the behaviors.
-    behaviors: BTreeSet<String>,
+    /// The texts of the behaviors, each with its highest bound in microseconds. `u64::MAX` is none.
+    behaviors: BTreeMap<String, u64>,
     /// The symptoms that have no behavior, each with the hashes of the circumstances into which an
     /// earlier release has divided it. `None` stands for any circumstance.
     released: BTreeMap<Symptom, BTreeSet<Option<u32>>>,
@@ -66,7 +69,7 @@ impl Baseline {
             fingerprints: BTreeSet::new(),
             symptoms: BTreeSet::new(),
             coarse: Vec::new(),
-            behaviors: BTreeSet::new(),
+            behaviors: BTreeMap::new(),
             released: BTreeMap::new(),
             properties: BTreeMap::new(),
             directories: BTreeSet::new(),
@@ -79,6 +82,7 @@ impl Baseline {
             let Summary {
                 other_symptoms,
                 other_behaviors,
+                other_bounds_us,
                 causes,
                 properties,
                 mut failures,
@@ -89,13 +93,18 @@ impl Baseline {
                 .ok()
                 .filter(|file| file.ends_with(SUMMARY));
             (known.directories).extend(summary.and_then(|file| file.parent().map(PathBuf::from)));
-            let texts = causes
-                .values()
-                .flatten()
-                .filter_map(|cause| Some(cause.behavior.as_ref()?.text.clone()));
-            known
-                .behaviors
-                .extend(texts.chain(other_behaviors.into_values().flatten()));
+            let listed = causes.values().flatten();
+            let listed = listed.filter_map(|cause| cause.behavior.as_ref());
+            let listed = listed.map(|behavior| (behavior.text.clone(), behavior.bound_us()));
+            let mut bounds = BTreeMap::from_iter(listed);
+            for text in other_behaviors.into_values().flatten() {
+                let bound_us = other_bounds_us.get(&text).copied();
+                bounds.entry(text).or_insert(bound_us);
+            }
+            for (text, bound_us) in bounds {
+                let highest = known.behaviors.entry(text).or_default();
+                *highest = bound_us.unwrap_or(u64::MAX).max(*highest);
+            }
             if !properties.is_empty() {
                 known.properties = properties;
             }
@@ -188,9 +197,27 @@ impl Baseline {
         causes.any(|cause| cause.is_none_or(|hash| member.circumstances.contains(&hash)))
     }
 
-    fn knows_behavior(&self, text: &str, symptom: &str) -> bool {
-        self.behaviors.iter().any(|known| is_same_text(known, text))
-            && Symptom::parse(symptom).is_none_or(|symptom| !symptom.is_truncation())
+    /// Returns the highest bound with which the earlier campaigns had the behavior `text`, if any did.
+    fn bound_us(&self, text: &str) -> Option<u64> {
+        let same = self
+            .behaviors
+            .iter()
+            .filter(|(known, _)| is_same_text(known, text));
+        same.map(|(_, bound_us)| *bound_us).max()
+    }
+
+    /// Returns the duration and the bound of a known behavior that has become worse.
+    fn excess(&self, behavior: &Behavior) -> Option<(u64, u64)> {
+        let bound_us = behavior.texts().find_map(|text| self.bound_us(text))?;
+        Some((behavior.duration_us.filter(|us| *us > bound_us)?, bound_us))
+    }
+
+    /// Returns how a behavior with this symptom is known, if it is and has not become worse.
+    fn knows_behavior(&self, behavior: &Behavior, symptom: &str) -> Option<Known> {
+        let is_truncation = Symptom::parse(symptom).is_some_and(|symptom| symptom.is_truncation());
+        let mut texts = behavior.texts().zip([Known::Exactly, Known::Formerly]);
+        let (_, known) = texts.find(|(text, _)| self.bound_us(text).is_some())?;
+        (!is_truncation && self.excess(behavior).is_none()).then_some(known)
     }
 
     /// Returns how the failure that a group's runs report is known, if it is.
@@ -198,12 +225,8 @@ impl Baseline {
         let symptom = symptom(&failure.check, &failure.shape, &failure.phase).unwrap_or_default();
         let causes = insights.causes(&failure.fingerprint);
         let behavior = causes.first().and_then(|cause| cause.behavior.as_ref());
-        if behavior.is_some_and(|behavior| self.knows_behavior(&behavior.text, &symptom)) {
-            return Some(Known::Exactly);
-        }
-        let former = behavior.and_then(|behavior| behavior.former_text.as_ref());
-        if former.is_some_and(|text| self.knows_behavior(text, &symptom)) {
-            return Some(Known::Formerly);
+        if let Some(known) = behavior.and_then(|behavior| self.knows_behavior(behavior, &symptom)) {
+            return Some(known);
         }
         let is_released = self.released(&symptom).is_some();
         let members = Vec::from_iter(causes.iter().flat_map(|cause| &cause.members));
@@ -224,10 +247,9 @@ impl Baseline {
     fn new_other<'a>(&self, failure: &Failure, insights: &'a Insights) -> Option<&'a OtherFailure> {
         let mut others = insights.other_failures(&failure.fingerprint);
         let new = others.find(|(key, other)| {
-            let is_known = match &other.symptom {
-                Some(symptom) => {
-                    let mut texts = [*key].into_iter().chain(&other.former_text);
-                    texts.any(|text| self.knows_behavior(text, symptom))
+            let is_known = match other.symptom.as_ref().zip(other.behavior.as_ref()) {
+                Some((symptom, behavior)) => {
+                    self.knows_behavior(behavior, symptom).is_some()
                         || self.released(symptom).is_some()
                 }
                 None => self.knows(key),
@@ -286,11 +308,11 @@ impl Baseline {
     /// the runs of a known one, and for each known failure whose behavior could not be compared.
     pub(super) fn notes(&self, summary: &Summary, insights: &Insights) -> String {
         let notes = summary.failures.iter().filter_map(|new| {
+            let id = summary.bug_id(new);
             if let Some(known) = self.knows_first(new, insights) {
-                let id = &new.fingerprint;
                 let other = self.new_other(new, insights).map(|it| {
                     let other = quoted(&it.message);
-                    format!("\nFailure {id} is known, but its runs have a new one: {other}\n")
+                    format!("\nBug {id} is known, but its runs have a new one: {other}\n")
                 });
                 let reason = match known {
                     Known::Exactly => return other,
@@ -301,17 +323,28 @@ impl Baseline {
                     }
                 };
                 return other.or(Some(format!(
-                    "\nwarning: failure {id} counts as known by {reason}\n\
+                    "\nwarning: bug {id} counts as known by {reason}\n\
                      hint: pass this campaign to --after from now on\n"
                 )));
+            }
+            let mut causes = insights.causes(&new.fingerprint).iter();
+            if let Some((us, bound_us)) =
+                causes.find_map(|cause| self.excess(cause.behavior.as_ref()?))
+            {
+                return Some(format!(
+                    "\nBug {id} is known, but has become worse: it lasts {}, and the earlier \
+                     campaigns allow {}.\n",
+                    rounded_duration(us),
+                    duration(bound_us)
+                ));
             }
             let old = self.coarse.iter().find(|old| resembles(new, old))?;
             Some(format!(
                 "\n\
-                 Failure {} has a coarse match, {}, in a campaign of an older version.\n\
+                 Bug {id} has a coarse match, {}, in a campaign of an older version.\n\
                  That campaign did not record enough to compare them, so the failure counts as \
                  new.\n",
-                new.fingerprint, old.fingerprint
+                old.fingerprint
             ))
         });
         shown(&String::from_iter(notes))

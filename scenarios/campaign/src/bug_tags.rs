@@ -34,6 +34,52 @@ impl PassingRuns {
     }
 }
 
+/// All occurrences of each behavior, by its text. They include those after another failure of a run.
+#[derive(Debug, Default)]
+pub(super) struct Extents(BTreeMap<String, Extent>);
+
+#[derive(Debug)]
+struct Extent {
+    /// One occurrence, with the longest duration of all.
+    longest: Behavior,
+    /// The circumstances that all occurrences have.
+    shared: BTreeSet<String>,
+}
+
+impl Extents {
+    pub(super) fn add(&mut self, failure: &FailureRecord) {
+        let first =
+            (failure.behavior.iter()).map(|behavior| (behavior, &*failure.circumstances.texts));
+        // A record has no other circumstances of those.
+        let others = failure.other_behaviors.values();
+        let others = others.map(|behavior| (behavior, behavior.trigger.as_slice()));
+        for (behavior, circumstances) in first.chain(others) {
+            let extent = self
+                .0
+                .entry(behavior.text.clone())
+                .or_insert_with(|| Extent {
+                    longest: behavior.clone(),
+                    shared: circumstances.iter().cloned().collect(),
+                });
+            extent.longest.add_duration(behavior);
+            (extent.shared)
+                .retain(|text| !behavior.has_other_triggers && circumstances.contains(text));
+        }
+    }
+
+    /// Returns an occurrence of a behavior with the longest duration of all, and with `trigger`.
+    pub(super) fn widen(&self, behavior: &Behavior, trigger: Option<&String>) -> Behavior {
+        let Extent { longest, shared } = &self.0[&behavior.text];
+        Behavior {
+            duration_us: longest.duration_us,
+            may_last_longer: longest.may_last_longer,
+            trigger: trigger.cloned(),
+            has_other_triggers: trigger.is_some_and(|trigger| !shared.contains(trigger)),
+            ..behavior.clone()
+        }
+    }
+}
+
 /// The tags of one bug.
 #[derive(Debug, Default)]
 pub(super) struct Tags {
@@ -42,7 +88,6 @@ pub(super) struct Tags {
     /// The violated properties, each with whether its work has stopped.
     properties: BTreeSet<(String, bool)>,
     claims: BTreeSet<String>,
-    duration_us: Option<u64>,
     members: BTreeSet<Member>,
 }
 
@@ -61,7 +106,6 @@ impl Tags {
                 failure.check.to_string(),
                 behavior.is_stall && !behavior.is_weak,
             ));
-            self.duration_us = self.duration_us.max(behavior.duration_us);
             self.claims.extend(behavior.claims.iter().cloned());
         }
         self.members.insert(Member {
@@ -72,7 +116,12 @@ impl Tags {
 
     /// Completes the description of a bug. `first` is the failure of its first run, and
     /// `passing` has the other runs of its scenarios.
-    pub(super) fn describe(&self, first: &FailureRecord, passing: &[&PassingRuns]) -> FailureCause {
+    pub(super) fn describe(
+        &self,
+        first: &FailureRecord,
+        passing: &[&PassingRuns],
+        extents: &Extents,
+    ) -> FailureCause {
         let mut triggers = Vec::from_iter(
             self.triggers
                 .iter()
@@ -82,10 +131,8 @@ impl Tags {
         triggers.truncate(TRIGGERS_MAX);
         let circumstance = triggers.first().map(|(text, _)| text.clone());
         let behavior = first.behavior.as_ref().map(|behavior| Behavior {
-            duration_us: self.duration_us,
-            trigger: circumstance.clone(),
             claims: self.claims.iter().take(CLAIMS_MAX).cloned().collect(),
-            ..behavior.clone()
+            ..extents.widen(behavior, circumstance.as_ref())
         });
         // One entry covers all work that the bug stops.
         let first_stall = self.properties.iter().find(|(_, is_stall)| *is_stall);

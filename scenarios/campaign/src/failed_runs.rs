@@ -4,7 +4,7 @@
 //! would make the results depend on the machine.
 
 use super::MINIMAL;
-use super::bug_tags::{PassingRuns, Tags};
+use super::bug_tags::{Extents, PassingRuns, Tags};
 use super::files::is_saved;
 use super::record::{Derived, FailureRecord, RunRecord};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,6 +35,7 @@ pub(super) struct FailedRuns {
     causes: BTreeMap<String, Causes>,
     /// The circumstances of the passing runs, by the name of their scenario.
     passing: BTreeMap<String, PassingRuns>,
+    extents: Extents,
 }
 
 /// The causes of one group.
@@ -183,6 +184,7 @@ impl FailedRuns {
             causes.runs.insert(run.clone(), &Symptoms { first, others });
         }
         self.groups.insert(run, &symptoms);
+        self.extents.add(failure);
         if let Some(property) = &failure.property {
             let kept = self.properties.entry(symptoms.first).or_default();
             *kept = property.max(kept).clone();
@@ -265,7 +267,7 @@ impl FailedRuns {
                         fingerprint: failure.fingerprint.clone(),
                         message: failure.others[symptom].clone(),
                         symptom: (symptom != identity).then(|| symptom.clone()),
-                        former_text: named.and_then(|(_, behavior)| behavior.former_text.clone()),
+                        behavior: named.map(|(_, behavior)| self.extents.widen(behavior, None)),
                     };
                     (identity.clone(), other)
                 });
@@ -314,7 +316,7 @@ impl FailedRuns {
             saved,
             minimal,
             is_minimal,
-            ..tags.describe(&first.failure, &passing)
+            ..tags.describe(&first.failure, &passing, &self.extents)
         }
     }
 }

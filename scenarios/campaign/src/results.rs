@@ -177,7 +177,7 @@ pub fn shown_summary(summary: &Summary, insights: &Insights) -> Summary {
 fn render_junit(summary: &Summary, insights: &Insights) -> Result<String, Error> {
     let mut shown = shown_summary(summary, insights);
     for failure in &mut shown.failures {
-        let cause = insights.cause_of(failure).1;
+        let cause = insights.cause_of(failure);
         let trigger = cause.and_then(|cause| cause.circumstance.clone());
         if let Some(title) = cause.and_then(FailureCause::title) {
             failure.message = format!("{title}\n{}", failure.message);

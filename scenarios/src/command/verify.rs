@@ -213,7 +213,7 @@ fn background(file: &Path, report: &RunReport) -> Background {
     };
     let Summary { failures, runs, .. } = insights.by_cause(summary);
     for failure in &failures {
-        let (_, cause) = insights.cause_of(failure);
+        let cause = insights.cause_of(failure);
         let behavior = cause.and_then(|cause| Some(&cause.behavior.as_ref()?.text));
         if (failure.saved.as_ref()).is_some_and(|saved| Some(&*dir.join(saved)) == file.parent()) {
             let suspected = behavior.and_then(|text| insights.suspected.get(text));

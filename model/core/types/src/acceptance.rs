@@ -7,13 +7,6 @@ use crate::run::behavior::Behavior;
 use crate::run::circumstances::{Acceptance, CODE, Circumstances, NO_FAULT};
 use std::collections::BTreeMap;
 
-/// Returns the first number of the series 1, 2, 5, 10, … milliseconds that exceeds `us`.
-fn bound_above(us: u64) -> u64 {
-    let powers = (3..16).map(|exponent| 10u64.pow(exponent));
-    let mut bounds = powers.flat_map(|power| [power, 2 * power, 5 * power]);
-    bounds.find(|bound| *bound > us).unwrap_or(us)
-}
-
 /// Returns the code and the fields of `cause` that the key `violation` can name.
 pub fn fields_of(cause: &Cause) -> BTreeMap<String, String> {
     let Cause {
@@ -25,14 +18,17 @@ pub fn fields_of(cause: &Cause) -> BTreeMap<String, String> {
 
 impl Acceptance {
     /// Returns the narrowest entry that accepts a violation of `check` with this behavior. Weak
-    /// evidence needs the trigger too.
+    /// evidence needs the trigger too, unless the behavior also occurs without it.
     pub fn suggested(check: &str, behavior: &Behavior) -> Acceptance {
         Acceptance {
             property: check.into(),
             violation: BTreeMap::new(),
             behavior: Some(behavior.text.clone()),
-            at_most_us: behavior.duration_us.map(bound_above),
-            when: behavior.trigger.clone().filter(|_| behavior.is_weak),
+            at_most_us: behavior.bound_us(),
+            when: behavior
+                .trigger
+                .clone()
+                .filter(|_| behavior.is_weak && !behavior.has_other_triggers),
             explained_by: Vec::new(),
             reason: "TODO: explain why this is acceptable".into(),
         }
@@ -54,16 +50,33 @@ impl Acceptance {
         // With `explained_by`, the bound applies to the age of an item at that event.
         let bound = self.at_most_us.filter(|_| self.explained_by.is_empty());
         let has_behavior = || match (&self.behavior, bound) {
-            (None, None) => is_own,
+            // A run can lose thousands of items, so their behaviors are too expensive to compute.
+            (None, None) => {
+                is_own
+                    && (cause.item.is_some() || behavior().is_none_or(|found| self.allows(found)))
+            }
             (text, bound) => behavior().is_some_and(|found| {
                 // One bug stops different work in different runs.
                 let is_consequence = text.is_some() && found.is_stall && !found.is_weak;
                 (is_own || is_consequence)
-                    && text.as_ref().is_none_or(|text| found.is_named(text))
+                    && self.allows(found)
                     && bound.is_none_or(|bound| found.duration_us.is_some_and(|us| us <= bound))
             }),
         };
         has_fields() && has_behavior() && self.applies_in(circumstances())
+    }
+
+    /// Whether the entry can mean the bug with this behavior. No design relies on a programming
+    /// error, so the entry must name one: by its behavior, its `error` or its circumstance.
+    pub fn allows(&self, behavior: &Behavior) -> bool {
+        match (&self.behavior, &behavior.programming_error) {
+            (Some(text), _) => behavior.is_named(text),
+            (None, Some(name)) => {
+                self.violation.contains_key("error")
+                    || self.when.as_ref().is_some_and(|when| when.contains(name))
+            }
+            (None, None) => true,
+        }
     }
 
     /// Whether the entry applies to an application's violation with these circumstances.
@@ -126,6 +139,20 @@ mod tests {
         assert!(covers(lasting("late", 50)));
         assert!(!covers(lasting("late", 51)));
         assert!(!covers(lasting("never", 1)));
+    }
+
+    #[test]
+    fn a_programming_error_needs_an_entry_that_names_it() {
+        let (cause, text) = (Cause::new("exited".into()), "app failed with KeyError");
+        let behavior = Behavior {
+            programming_error: Some("KeyError".into()),
+            ..Behavior::new(text.into())
+        };
+        let mut entry = Acceptance::suggested("program", &behavior);
+        assert!(covers(&entry, "program", &cause, &behavior));
+        entry.behavior = None;
+        assert!(!covers(&entry, "program", &cause, &behavior));
+        assert!(covers(&entry, "program", &cause, &Behavior::default()));
     }
 
     #[test]

@@ -61,14 +61,11 @@ impl Insights {
         self.failures.get(fingerprint).map_or(&[], |it| &it.causes)
     }
 
-    /// Returns the fingerprint of the failure and the cause for an entry of [`Insights::by_cause`].
-    pub fn cause_of<'a>(&'a self, entry: &'a Failure) -> (&'a str, Option<&'a FailureCause>) {
+    /// Returns the cause of an entry of [`Insights::by_cause`], if it is an application's.
+    pub fn cause_of(&self, entry: &Failure) -> Option<&FailureCause> {
         let id = &entry.fingerprint;
-        let later = self.failures.iter().find_map(|(failure, details)| {
-            let cause = details.causes.iter().find(|it| it.fingerprint == *id)?;
-            Some((&**failure, Some(cause)))
-        });
-        later.unwrap_or((id, self.causes(id).first()))
+        let mut all = self.failures.values().flat_map(|details| &details.causes);
+        (all.find(|cause| cause.fingerprint == *id)).or(self.causes(id).first())
     }
 
     /// Returns what else went wrong in the runs of a failure, each with its behavior, or else its symptom.
@@ -251,7 +248,7 @@ pub struct OtherFailure {
     /// The symptom of the failure, if it is listed by its behavior.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub symptom: Option<String>,
-    /// The [former text](Behavior::former_text) of that behavior, if it has one.
+    /// That behavior, with its longest duration in the campaign.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub former_text: Option<String>,
+    pub behavior: Option<Behavior>,
 }

@@ -4,8 +4,10 @@
 //! Only wall-clock times, and runs stopped by a wall-clock limit, can differ.
 
 use crate::campaign::{Failure, ScenarioSummary, SlowRun, Spread};
+use crate::cause::digest;
 use crate::insights::{FailureCause, Insights, OtherFailure, PropertyCounts};
-use crate::symptom::symptom;
+use crate::run::behavior::Behavior;
+use crate::symptom::{has_other_failures, symptom};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -72,13 +74,16 @@ pub struct Summary {
     #[serde(default)]
     pub slowest: Vec<SlowRun>,
     /// The symptoms of the other failures in each group's runs, by the group's fingerprint. This
-    /// field and the next three repeat [`Insights`] for `--after`, because nightly jobs keep only
+    /// field and the next four repeat [`Insights`] for `--after`, because nightly jobs keep only
     /// the summary.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub other_symptoms: BTreeMap<String, Vec<String>>,
     /// The behaviors of those failures, by the group's fingerprint.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub other_behaviors: BTreeMap<String, Vec<String>>,
+    /// The bound of each of those behaviors that has one, in microseconds, by its text.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub other_bounds_us: BTreeMap<String, u64>,
     /// The causes of each group of an application, by the group's fingerprint.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub causes: BTreeMap<String, Vec<FailureCause>>,
@@ -91,6 +96,22 @@ pub struct Summary {
 }
 
 impl Summary {
+    /// Returns the ID under which reports show the bug of `failure`. Unlike the fingerprint, it is
+    /// the same in every campaign, and differs between two bugs.
+    pub fn bug_id(&self, failure: &Failure) -> String {
+        let id = &failure.fingerprint;
+        match self.causes.get(id).and_then(|causes| causes.first()) {
+            Some(cause) => cause.fingerprint.clone(),
+            // `Insights::by_cause` gives a later cause an entry under its own ID.
+            None if (self.causes.values().flatten()).any(|cause| cause.fingerprint == *id) => {
+                id.clone()
+            }
+            None => symptom(&failure.check, &failure.shape, &failure.phase)
+                .filter(|_| !has_other_failures(&failure.shape))
+                .map_or_else(|| id.clone(), |symptom| digest([&*symptom])),
+        }
+    }
+
     /// Copies the parts of `insights` that a later campaign compares.
     pub fn add_insights(&mut self, insights: &Insights) {
         self.properties.clone_from(&insights.properties);
@@ -99,6 +120,8 @@ impl Summary {
             for (key, other) in &details.others {
                 symptoms.push(other.symptom.as_ref().unwrap_or(key).clone());
                 behaviors.extend(other.symptom.as_ref().map(|_| key.clone()));
+                let bound_us = other.behavior.as_ref().and_then(Behavior::bound_us);
+                (self.other_bounds_us).extend(bound_us.map(|us| (key.clone(), us)));
             }
             self.other_symptoms.insert(id.clone(), symptoms);
             self.other_behaviors.insert(id.clone(), behaviors);

@@ -18,8 +18,13 @@ const INCIDENTAL_FIELDS: [(Code, &str); 3] = [
     (Code::Vacant, "held"),
 ];
 
-/// Returns the symptom of a violation of `check`, or `None` if `shape` is not a cause.
+/// Returns the symptom of a violation of `check`, or `None` if `shape` is not a cause. One bug shows
+/// in several phases of the ensemble, so `broadcast` stands for each of them.
 pub fn symptom(check: &str, shape: &str, phase: &str) -> Option<String> {
+    let phase = match EnsemblePhase::from_word(phase) {
+        EnsemblePhase::Unknown => EnsemblePhase::Unknown.word(),
+        _ => EnsemblePhase::Broadcast.word(),
+    };
     Some(format!(
         "{check} {phase} {}",
         essential(Cause::parse(shape)?).shape()
@@ -72,6 +77,12 @@ pub fn has_same_first_failure(one: &Fingerprint, other: &Fingerprint) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_phase_of_the_ensemble_is_no_part_of_a_symptom() {
+        let of = |phase| symptom("agreement", "[differs]", phase);
+        assert_eq!(of("election"), of("synchronization"));
+    }
 
     #[test]
     fn numbered_claims_have_the_same_symptom() {

@@ -28,9 +28,18 @@ pub struct Behavior {
     /// How long a claim was kept wrongly, or the age of a lost item at the fault, in microseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub duration_us: Option<u64>,
+    /// Whether that duration is only a lower bound, for example because the run ended early.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub may_last_longer: bool,
     /// The circumstance that most likely exposed the bug in this run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trigger: Option<String>,
+    /// Whether the behavior also occurred without that trigger.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_other_triggers: bool,
+    /// The name of the programming error that it consists of, such as `KeyError`, if it is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub programming_error: Option<String>,
     /// The names of the affected claims, if the text omits them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub claims: BTreeSet<String>,
@@ -70,6 +79,22 @@ impl Behavior {
     /// edit can change.
     pub fn may_be_renamed(&self, earlier: &str) -> bool {
         (self.texts()).any(|text| text.split('`').next() == earlier.split('`').next())
+    }
+
+    /// Extends the duration by that of `other`, another occurrence of this behavior.
+    pub fn add_duration(&mut self, other: &Behavior) {
+        self.may_last_longer |=
+            other.may_last_longer || self.duration_us.is_some() != other.duration_us.is_some();
+        self.duration_us = self.duration_us.max(other.duration_us);
+    }
+
+    /// Returns the duration up to which the behavior counts as no worse, in microseconds: the next
+    /// number of the series 1, 2, 5, 10, … milliseconds. `None` if no duration bounds it.
+    pub fn bound_us(&self) -> Option<u64> {
+        let us = self.duration_us.filter(|_| !self.may_last_longer)?;
+        let powers = (3..16).map(|exponent| 10u64.pow(exponent));
+        let mut bounds = powers.flat_map(|power| [power, 2 * power, 5 * power]);
+        Some(bounds.find(|bound| *bound > us).unwrap_or(us))
     }
 
     /// Returns the behavior without its site, which only a saved run needs.

@@ -115,3 +115,52 @@ fn a_passing_campaign_is_brief_and_states_promises() {
     );
     assert!(campaign("-v").contains("Verdicts   2 pass"));
 }
+
+#[test]
+fn a_known_bug_that_lasts_longer_is_new() {
+    let test_dir = TestDir::new();
+    let campaign = |code, delay: &str, options: &str| {
+        test_dir.write_file("app.toml", &LEADER.replace("DELAY", delay));
+        let options = format!("--seeds 1..1 --no-shrink {options}");
+        test_dir.printed(code, &format!("campaign app.toml {options}"))
+    };
+    campaign(1, "0.3", "--out first");
+    campaign(0, "0.4", "--after first --allow-known");
+    let text = campaign(1, "0.9", "--after first --allow-known");
+    assert!(text.contains("the earlier campaigns allow 500ms"), "{text}");
+}
+
+#[test]
+fn a_suggested_entry_accepts_the_runs_with_each_trigger() {
+    let test_dir = TestDir::new();
+    let program = shell(
+        "[ -e started ] && echo wrong; touch started; sync; sleep 4; [ $(od -An -N1 -tu1 /dev/urandom) -ge 128 ] || echo wrong; sleep 99",
+        "restart = '1s'\nexpect = [{ never_prints = 'wrong' }]\n\
+         [[fault]]\nat = '1s'\ndo = { pause = 'app' }\nfor = '1s'\n\
+         [[fault]]\nat = '45s'\ndo = { crash = 'app' }\nfor = '1s'\n",
+    );
+    let program = program.replace("'10s'", "'50s'");
+    test_dir.write_file("app.toml", &program);
+    let campaign = "campaign app.toml --seeds 1..6 --no-shrink";
+    let text = test_dir.printed(1, campaign);
+    assert!(text.contains("app was paused ("), "{text}");
+    test_dir.write_file("app.toml", &(program + entry_in(&text)));
+    test_dir.assert_exit(0, campaign);
+}
+
+#[test]
+fn two_bugs_with_one_fingerprint_have_their_own_ids() {
+    let test_dir = TestDir::new();
+    let [brief, long] = ["0.4", "20"].map(|delay| {
+        test_dir.write_file("app.toml", &LEADER.replace("DELAY", delay));
+        let text = test_dir.printed(
+            1,
+            &format!("campaign app.toml --seeds 1..1 --no-shrink --out {delay}"),
+        );
+        let summary = test_dir.summary(delay);
+        let id = summary.bug_id(&summary.failures[0]);
+        assert!(text.contains(&format!("; bug {id}\n")), "{text}");
+        id
+    });
+    assert_ne!(brief, long);
+}

@@ -92,6 +92,12 @@ pub(super) fn mismatches(report: &RunReport) -> BTreeMap<String, String> {
         {
             return Some(format!("the behavior is {}", quoted(&behavior.text)));
         }
+        if let Some(behavior) = behavior.filter(|found| !entry.allows(found)) {
+            let text = quoted(&behavior.text);
+            return Some(format!(
+                "a programming error needs an entry with behavior = {text}"
+            ));
+        }
         if let Some((bound, us)) = entry
             .at_most_us
             .zip(behavior.and_then(|found| found.duration_us))

@@ -11,10 +11,11 @@ use crate::evaluation::{Evaluation, apply, checks};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use zabsim_engine::run::RunOutcome;
-use zabsim_types::run::{Class, Verdict};
+use zabsim_types::behavior::Behavior;
+use zabsim_types::run::{Class, Finding, Verdict};
 use zabsim_types::symptom::symptom_of;
 
-/// The maximum number of a run's other failures that get a behavior.
+/// The maximum number of a run's other failures that get a behavior, and of the repetitions of each.
 const OTHERS_MAX: usize = 100;
 
 /// Performs the checks that need the test's requirements. `check_expectations` adds those of a
@@ -78,18 +79,66 @@ fn add_behaviors(evaluation: &Evaluation, outcome: &mut RunOutcome) {
         return;
     };
     let examination = Examination::new(evaluation, outcome);
-    let (mut behavior, mut by_symptom) = (examination.behavior(first), BTreeMap::new());
+    let describe = |finding: &Finding| {
+        let behavior = examination.behavior(finding)?;
+        Some(with_repetitions(
+            behavior,
+            finding,
+            &failures,
+            (evaluation, &examination),
+        ))
+    };
+    let (mut behavior, mut by_symptom) = (describe(first), BTreeMap::new());
     let mut seen = BTreeSet::from([symptom_of(first)]);
     for other in others
         .iter()
         .filter(|other| seen.insert(symptom_of(other)))
         .take(OTHERS_MAX)
     {
-        if let Some((symptom, found)) = symptom_of(other).zip(examination.behavior(other)) {
-            let same = behavior.iter_mut().filter(|first| first.text == found.text);
-            same.for_each(|first| first.claims.extend(found.claims.clone()));
+        if let Some((symptom, found)) = symptom_of(other).zip(describe(other)) {
+            if let Some(first) = behavior.as_mut().filter(|first| first.text == found.text) {
+                first.claims.extend(found.claims.clone());
+                first.add_duration(&found);
+            }
             by_symptom.insert(symptom, found.without_site());
         }
     }
     (outcome.report.behavior, outcome.report.other_behaviors) = (behavior, by_symptom);
+}
+
+/// Extends the `behavior` of `finding` by its repetitions among `failures`, because an entry that
+/// accepts the bug must cover those too.
+fn with_repetitions(
+    mut behavior: Behavior,
+    finding: &Finding,
+    failures: &[Finding],
+    (evaluation, examination): (&Evaluation, &Examination<'_>),
+) -> Behavior {
+    if behavior.duration_us.is_none() && !behavior.is_weak {
+        return behavior;
+    }
+    let (symptom, code) = (symptom_of(finding), &finding.diagnosis.cause.code);
+    let alike = failures
+        .iter()
+        .filter(|other| other.diagnosis.cause.code == *code);
+    for other in alike
+        .filter(|other| symptom_of(other) == symptom)
+        .skip(1)
+        .take(OTHERS_MAX)
+    {
+        if let Some(found) = examination
+            .behavior(other)
+            .filter(|found| found.text == behavior.text)
+        {
+            behavior.add_duration(&found);
+            let (check, cause) = (&other.check, &other.diagnosis.cause);
+            behavior.has_other_triggers |= behavior.trigger.as_ref().is_some_and(|trigger| {
+                !(evaluation
+                    .circumstances
+                    .of_violation(check, other.at, cause))
+                .contains(trigger)
+            });
+        }
+    }
+    behavior
 }

@@ -58,13 +58,11 @@ pub(crate) fn remove_accepted(
             .filter(|behavior| !behavior.is_weak);
         let shared = uses.iter().find(|used| {
             // A loss with another behavior is another bug.
-            let named = entries[used.entry].entry.behavior.as_ref();
+            let entry = &entries[used.entry].entry;
             is_consequence(loss, &all)
-                && named
-                    .zip(behavior.as_ref())
-                    .is_none_or(|(text, own)| own.is_named(text))
+                && behavior.as_ref().is_none_or(|own| entry.allows(own))
                 && (used.program.as_ref()).is_none_or(|program| programs.contains(program))
-                && entries[used.entry].entry.applies_in(&circumstances)
+                && entry.applies_in(&circumstances)
         });
         match own.or(shared.map(|used| used.entry)) {
             Some(entry) => accepted.push(AcceptedLoss {

@@ -8,7 +8,7 @@ use crate::evaluation::index::activity::{Activity, Call};
 use crate::evaluation::index::{Host, Index};
 use crate::spec::programs::{ClaimSpec, regex};
 use std::sync::LazyLock;
-use zabsim_engine::environment::external::{CopyEvent, ExternalInput, ProgramEvent};
+use zabsim_engine::environment::external::{CopyEvent, ExternalInput, ProgramEnd, ProgramEvent};
 use zabsim_engine::environment::host_event::HostEvent;
 use zabsim_engine::run::RunOutcome;
 use zabsim_engine::run::overlaps::zxid_at;
@@ -242,6 +242,28 @@ impl<'a> Examination<'a> {
         own.find_map(|event| match event.event {
             ProgramEvent::Host(HostEvent::Crashed(stack)) => Some(&**stack),
             _ => None,
+        })
+    }
+
+    /// Returns the exact time and the way in which a process of `host` has ended in the millisecond
+    /// of `at`.
+    pub(super) fn end_of_process(&self, host: usize, at: Time) -> Option<(Time, &'a ProgramEnd)> {
+        let mut own = CopyEvent::all(self.inputs)
+            .filter(|event| event.copy == host && event.at.as_ms() == at.as_ms());
+        own.find_map(|event| match event.event {
+            ProgramEvent::Stops(end) | ProgramEvent::Ends(end) => Some((event.at, end)),
+            _ => None,
+        })
+    }
+
+    /// Whether the run was cut short, because it had failed.
+    pub(super) fn has_ended_early(&self) -> bool {
+        let mut inputs = self.inputs.iter().rev();
+        inputs.any(|(_, input)| {
+            matches!(
+                input,
+                ExternalInput::Program(_, ProgramEvent::Host(HostEvent::EndedEarly))
+            )
         })
     }
 

@@ -3,7 +3,7 @@
 use super::stable_text::stable_line;
 use super::statements::stable_statement;
 use super::{Examination, former};
-use crate::evaluation::checks::programming_error::is_programming_error;
+use crate::evaluation::checks::programming_error::{is_programming_error, name_in};
 use crate::stack_text::{Printed, read_stacks};
 use std::collections::BTreeMap;
 use zabsim_engine::spec::lines::plain_line;
@@ -173,6 +173,8 @@ impl Examination<'_> {
         let text = format!("{start} {}", self.describe(&exception));
         Behavior {
             former_text: Some(format!("{start} {}", exception.former_description())),
+            programming_error: (exception.root.error.as_deref().and_then(name_in))
+                .map(String::from),
             site: Some(Site {
                 host: self.hosts[exception.host].name.clone(),
                 at: exception.at,

@@ -4,6 +4,7 @@ use super::examination::{Reply, describe_op, time_of};
 use super::exceptions::Exception;
 use super::stable_text::stable_line;
 use super::{Examination, former};
+use crate::evaluation::checks::programming_error::name_of_exit;
 use crate::evaluation::index::activity::Call;
 use crate::stack_text::read_stacks;
 use zabsim_engine::spec::lines::{is_progress_report, plain_line};
@@ -28,6 +29,32 @@ const REASON_SEPARATOR: &str = " … ";
 
 impl Examination<'_> {
     pub(super) fn exit(&self, finding: &Finding) -> Option<Behavior> {
+        let mut behavior = self.reason_of_exit(finding)?;
+        let host = self.host_named(finding.diagnosis.cause.process.as_ref()?)?;
+        // A weak behavior may have an exception that the program has handled.
+        let of_exception = behavior
+            .programming_error
+            .take()
+            .filter(|_| !behavior.is_weak);
+        behavior.programming_error = of_exception.or_else(|| {
+            let (at, end) = self.end_of_process(host, finding.at)?;
+            let period = self
+                .start_of_process(host, at)
+                .max(Time(at.0.saturating_sub(SHUTDOWN_US)))..=at;
+            let lines = self
+                .lines(host)
+                .filter(|(printed, _)| period.contains(printed));
+            let lines = lines.map(|(printed, line)| (printed, plain_line(line).into_owned()));
+            name_of_exit(
+                end,
+                at,
+                &Vec::from_iter(lines.filter(|(_, line)| !line.trim().is_empty())),
+            )
+        });
+        Some(behavior)
+    }
+
+    fn reason_of_exit(&self, finding: &Finding) -> Option<Behavior> {
         let cause = &finding.diagnosis.cause;
         let (host, at) = (self.host_named(cause.process.as_ref()?)?, finding.at);
         let (reason, program) = (cause.reason.as_ref()?, self.program(host));

@@ -232,6 +232,12 @@ impl<'a> Examination<'a> {
             _ => end(holder),
         };
         behavior.duration_us = Some(until.since(from));
+        let is_open = |holder: &Holder<'_, '_>| holder.term.until.is_none();
+        behavior.may_last_longer = self.has_ended_early()
+            && match holder.standing {
+                Standing::Owned => holders.iter().all(is_open),
+                _ => is_open(holder),
+            };
         behavior.claims.extend(hides_name.then_some(what));
         Some(behavior)
     }

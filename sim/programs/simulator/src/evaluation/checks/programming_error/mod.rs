@@ -11,8 +11,9 @@ pub(crate) use exceptions::is_programming_error;
 use crate::spec::programs::regex;
 use regex::Regex;
 use std::sync::LazyLock;
+use zabsim_engine::environment::external::ProgramEnd;
 use zabsim_types::Time;
-use zabsim_types::stack_traces::is_rust_panic;
+use zabsim_types::stack_traces::{exception_name, is_rust_panic};
 
 /// A shell or container runtime reports a signal as an exit code that is higher by this number.
 pub(super) const SIGNAL_BASE: i32 = 128;
@@ -90,7 +91,7 @@ static DISCONNECTION: Pattern = LazyLock::new(|| {
 });
 
 /// A line of stdout or stderr that is not blank, without escape sequences.
-pub(super) type Line = (Time, String);
+pub(crate) type Line = (Time, String);
 
 /// Evidence that a bug ended a program.
 pub(super) enum ProgrammingError<'a> {
@@ -134,6 +135,32 @@ pub(super) fn find(status: i32, end: Time, lines: &[Line]) -> Option<Programming
     // `LOG(FATAL)`, an uncaught C++ exception and `panic = "abort"` all raise SIGABRT.
     let signal = fatal_signal(status).filter(|_| !is_aborted || !is_disconnected(recent));
     (printed.map(ProgrammingError::Printed)).or(signal.map(ProgrammingError::Signal))
+}
+
+/// Returns the name of the exception or panic that a stack gives as its `error`, if that is a
+/// programming error.
+pub(crate) fn name_in(error: &str) -> Option<&str> {
+    let is_rust = |message: &str| RUST_ERROR.is_match(message);
+    let is_bug = is_programming_error(error)
+        || GO_ERROR.is_match(error)
+        || error.strip_prefix("panic: ").is_some_and(is_rust);
+    let name = exception_name(error).or(error.split(':').next());
+    name.filter(|_| is_bug)
+}
+
+/// Returns the name of the error with which a program has ended, as [`find`] recognizes it, unless a
+/// correct program can end like that.
+pub(crate) fn name_of_exit(end: &ProgramEnd, at: Time, lines: &[Line]) -> Option<String> {
+    let status = match end {
+        ProgramEnd::Exited(code) => *code,
+        ProgramEnd::Killed(signal) => SIGNAL_BASE + signal,
+        ProgramEnd::Failed(_) | ProgramEnd::Hung(_) => return None,
+    };
+    let name = match find(status, at, lines).filter(|error| !error.may_be_ordered())? {
+        ProgrammingError::Printed(line) => exception_name(line).unwrap_or(line),
+        ProgrammingError::Signal(name) => name,
+    };
+    Some(name.into())
 }
 
 fn first_match<'a>(lines: &'a [Line], pattern: &Regex) -> Option<&'a str> {
