@@ -51,7 +51,7 @@ function lasted(us) {
   return us < 1e6 ? `${(us / 1000).toFixed(us < 1e4 ? 1 : 0)} ms` : `${(us / 1e6).toFixed(1)} s`;
 }
 
-const zxid = (value) => (value <= 0 ? "–" : `${Math.floor(value / 2 ** 32) + skippedEpochs},${value % 2 ** 32}`);
+const zxid = (value) => (value <= 0 ? "–" : `⟨${Math.floor(value / 2 ** 32) + skippedEpochs},${value % 2 ** 32}⟩`);
 
 /** The families of messages, as they can be shown and hidden. */
 const FAMILIES = [

@@ -128,12 +128,14 @@ fn noticed_expiry_late(events: &Events<'_>, facts: &Facts) -> Option<String> {
         let client = &noticed.who;
         let mut earlier = events[..index].iter().rev();
         let (expiry, _) = earlier.find(|(entry, event)| entry.at < noticed.at && expires_session_of(event, client))?;
-        let (hold, object, end) = events[..index].iter().rev().find_map(|(entry, event)| match event {
-            TimelineEvent::Held { object, end, .. } if entry.who == *client => Some((entry, object, end)),
+        let (hold, end) = events.iter().rev().find_map(|(entry, event)| match event {
+            TimelineEvent::Held { object, end, .. } if entry.who == *client && facts.concerns(object) => Some((entry, end)),
             _ => None,
         })?;
         let was_released = matches!(end, HoldEnd::Released { after_us } if hold.at.plus(*after_us) < expiry.at);
-        (!was_released && facts.concerns(object)).then(|| {
+        // The expiry says nothing about a hold that began later, or about the holds of other clients.
+        let is_involved = hold.at < noticed.at && (facts.hosts.is_empty() || facts.hosts.contains(client));
+        (!was_released && is_involved).then(|| {
             format!(
                 "{client}'s session expired at {}, but {client} did not find out until {}.",
                 expiry.at, noticed.at
@@ -258,6 +260,8 @@ mod tests {
             cause(Verdict::Fail, "one-holder", &timeline).as_deref(),
             Some("c1's session expired at 0.020s, but c1 did not find out until 0.040s.")
         );
+        let again = [&timeline[..], &[hold_entry(45, "c1", HoldEnd::EndOfRun)]].concat();
+        assert_eq!(cause(Verdict::Fail, "one-holder", &again), None);
         timeline[0] = hold_entry(10, "c1", HoldEnd::Released { after_us: 1_000 });
         assert_eq!(cause(Verdict::Fail, "one-holder", &timeline), None);
     }

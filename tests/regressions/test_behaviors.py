@@ -205,6 +205,41 @@ def test_a_holder_is_told_of_any_earlier_disconnection(project, steps, pause_at,
     assert bug(project, program, fault=faults)[0] == f"app kept the claim 'lock' {expected}"
 
 
+@pytest.mark.parametrize("loss, expected", [
+    ("zk.detach()", "lost its connection"), ("zk.call(-11)", "closed its session"),
+])
+def test_a_stale_holder_is_shown_where_it_waits_at_the_violation(project, loss, expected):
+    source = f"""
+        def upload():
+            time.sleep(999)
+        zk = Session(server)
+        while not create(zk, '/lock'):
+            time.sleep(0.5)
+        print('leads', flush=True), time.sleep(1), {loss}
+        upload()"""
+    program = from_file(project, source, claims={"what": "lock", "from": "^leads"})
+    text, explanation = bug(project, program)
+    assert text == f"app kept the claim 'lock' after it had {expected}"
+    assert "still held its claim" in explanation and marked_line(explanation) == "time.sleep(999)"
+
+
+def test_a_repeated_item_shows_the_last_write(project):
+    source = """
+        def reserve(zk):
+            zk.call(SET, '/', 0, -1)
+        run(lambda zk, second: second == int(name[-1]) and (reserve(zk), print('issued 7')))"""
+    issued = "issued (?<item>.)"
+    expect = [{"submitted": issued, "processed": issued, "exactly_once": True}]
+    _, explanation = bug(project, from_file(project, source, expect=expect))
+    assert "app-2 sent setData / at " in explanation
+
+
+def test_a_missing_stack_has_a_reason(project):
+    run = ["sh", "-c", "echo wrong; sleep 99"]
+    program = {"name": "app", "run": run, "expect": [{"never_prints": "wrong"}]}
+    assert "(no stack, because " in bug(project, program, servers=0)[1]
+
+
 def test_a_request_after_a_claim_is_not_its_reason(project):
     source = """
         def step(zk, second):

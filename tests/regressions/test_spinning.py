@@ -78,7 +78,8 @@ def test_a_spinning_thread_is_reported_with_its_call_and_stack(project, body, ca
     found = violation(project)
     assert found["message"].startswith("app spins: its thread ") and found["at_ms"] < by_s * 1000
     assert call in found["message"] and "loop (" in found["message"]
-    assert found["message"] in project.zabsim("explain", "saved")
+    explanation = project.zabsim("explain", "saved")
+    assert found["message"] in explanation and "Bug        app keeps repeating " in explanation
 
 
 def test_a_spinning_jvm_is_reported_with_its_java_stack(project):

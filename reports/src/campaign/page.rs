@@ -99,6 +99,9 @@ fn heading(page: &CampaignPage<'_>) -> Html {
                     @if !scenario.planted.is_empty() { ", with " (visible(&scenario.planted.join(", "))) " injected" }
                 }
             }
+            @if let Some(new) = summary.new_failures.as_ref().filter(|_| !summary.failures.is_empty()) {
+                p { "New since the earlier campaigns: " @if new.is_empty() { "none" } @else { (new.len()) } "." }
+            }
             @if let Some(reason) = &summary.cut_short {
                 p.notice.theirs { "Incomplete: " (visible(reason)) }
             }

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use zabsim_campaign::{JOURNAL, MINIMAL, WHY};
-use zabsim_format::format::Scenario;
+use zabsim_format::format::{BYTES_MAX, Scenario};
 use zabsim_model::{Options, znode};
 use zabsim_reports::RUN_BYTES_MAX;
 use zabsim_runner::run::znodes::znodes;
@@ -284,6 +284,30 @@ impl SavedRun {
                 shell_word(self.file.with_file_name("scenario.toml"))
             ));
         }
+    }
+
+    /// Returns the run of the shrunk scenario next to this run, if that violates the same check.
+    /// Returns `None` if it would need to start a process or to read another file.
+    pub(super) fn shrunk(&self) -> Option<SavedRun> {
+        let file = self.file.with_file_name(MINIMAL);
+        let (name, text) = (
+            file.to_str()?,
+            read_bounded(&file, BYTES_MAX, "scenario").ok()?,
+        );
+        let scenario = Scenario::parse_saved(name, &text).ok()?;
+        let seed =
+            (scenario.seed).filter(|_| !scenario.has_processes() && scenario.tree.is_none())?;
+        let report = run_as(&scenario, name, seed, RunSettings::default()).report;
+        let is_same = report.violation.as_ref()?.check == self.report.violation.as_ref()?.check;
+        is_same.then(|| SavedRun {
+            file: self.file.clone(),
+            report,
+            replayed: scenario.clone(),
+            scenario,
+            seed,
+            inputs: None,
+            execution: self.execution,
+        })
     }
 
     /// Whether a test saved the run through `zabsim::check`. Only that test can reproduce it.

@@ -1,7 +1,7 @@
 //! Finds the code of a failed run's bug, and saves it with the run.
 //!
-//! An exception or a blocked thread brings its own stack. For a request or a line, the run is executed
-//! again up to that step, so that no other run pays for stacks.
+//! An exception or a blocked thread brings its own stack. For a request, a line or a holder, the run
+//! is executed again up to that step, so that no other run pays for stacks.
 
 mod lines;
 mod requests;
@@ -57,7 +57,13 @@ pub(super) fn save(finished: &Finished, dir: &Path) -> Result<(), Error> {
 fn locate(finished: &Finished, dir: &Path) -> Option<Location> {
     let site = finished.report.behavior.as_ref()?.site.as_ref()?;
     let (resolved, _) = finished.generated.resolve().ok()?;
-    let mut stacks = stacks_at(finished, site).unwrap_or_default();
+    let (step, mut stacks) = match stacks_at(finished, site) {
+        Ok((site, stacks)) => (site.describe(), stacks),
+        Err(reason) => (
+            format!("{} (no stack, because {reason})", site.describe()),
+            Vec::new(),
+        ),
+    };
     let scenario_file = finished.report.scenario_file.as_ref().map(Path::new);
     let sources = Sources {
         view: HostView::of(&resolved.programs, &site.host, is_upgraded(finished, site)),
@@ -65,10 +71,7 @@ fn locate(finished: &Finished, dir: &Path) -> Option<Location> {
         scenario_dir: scenario_file.and_then(Path::parent),
     };
     sources.add_to(&mut stacks, &finished.redaction);
-    Some(Location {
-        step: site.describe(),
-        stacks,
-    })
+    Some(Location { step, stacks })
 }
 
 /// Whether the host of `site` ran with its `upgrade` settings at that time.
@@ -86,24 +89,63 @@ fn is_upgraded(finished: &Finished, site: &Site) -> bool {
     latest.is_some_and(|recorded| *recorded.event == HostEvent::Upgraded(true).into())
 }
 
-fn stacks_at(finished: &Finished, site: &Site) -> Option<Vec<Stack>> {
-    let dump = |earlier, is_request| {
-        let hold = Hold {
+/// Returns the stacks of `site`, or of the site that stands in for it. Fails with the reason why there
+/// are none.
+fn stacks_at<'a>(
+    finished: &Finished,
+    site: &'a Site,
+) -> Result<(&'a Site, Vec<Stack>), &'static str> {
+    let dump = |held: Option<(u32, bool)>| {
+        let hold = held.map(|(earlier, is_request)| Hold {
             host: site.host.clone(),
             at: site.at,
             earlier,
             is_request,
-        };
-        dump_at(finished, hold)
+        });
+        let dump =
+            dump_at(finished, site, hold).ok_or("the run differed when it was executed again")?;
+        let has_code = (dump.threads.iter()).any(|thread| thread.stack.location().is_some());
+        has_code
+            .then_some(dump)
+            .ok_or("no thread shows the program's code")
     };
-    match &site.step {
-        Step::Line { text, earlier } => lines::stacks(text, &dump(*earlier, false)?.threads),
-        Step::Request { operation, path } => {
-            let request = requests::Request::find(finished, site.at, operation, path)?;
-            Some(vec![request.stack(&dump(request.earlier(), true)?)?])
+    let stacks = match &site.step {
+        Step::Line { text, earlier } => {
+            lines::stacks(text, &dump(Some((*earlier, false)))?.threads)
+                .ok_or("no thread of the program was writing that line")?
         }
-        Step::Exception(_) | Step::Blocked(_) | Step::Ended(_) => Some(site.stacks().to_vec()),
-    }
+        Step::Request { operation, path } => {
+            let request = requests::Request::find(finished, site.at, operation, path);
+            let request = request.ok_or("the run has no recorded requests")?;
+            let stack = request.stack(&dump(Some((request.earlier(), true)))?);
+            vec![stack.ok_or("the request was asynchronous, or overlapped a similar one")?]
+        }
+        Step::Holding(claim) => {
+            let at_claim = stacks_at(finished, claim);
+            let claiming = at_claim.iter().find_map(|(_, stacks)| stacks.first());
+            let holding = claiming.and_then(|stack| same_thread(stack, &dump(None).ok()?.threads));
+            match holding {
+                Some(stack) => vec![stack],
+                None => return at_claim,
+            }
+        }
+        Step::Exception(_) | Step::Blocked(_) | Step::Ended(_) => site.stacks().to_vec(),
+    };
+    Ok((site, stacks))
+}
+
+/// Returns the stack of the thread that had the `earlier` stack: the one that shares most of its
+/// outermost calls. Returns `None` if that thread has left the program's code, as after a callback.
+fn same_thread(earlier: &Stack, threads: &[Printed]) -> Option<Stack> {
+    let shared = |stack: &&Stack| {
+        let pairs = earlier.own_frames().rev().zip(stack.own_frames().rev());
+        pairs
+            .take_while(|(one, other)| one.function == other.function)
+            .count()
+    };
+    let stacks = threads.iter().map(|thread| &thread.stack);
+    let stacks = stacks.filter(|stack| stack.error.is_none() && shared(stack) > 0);
+    stacks.max_by_key(shared).cloned()
 }
 
 /// Returns the times of the inputs between the start of a run and `until`. Unlike their contents,
@@ -116,13 +158,14 @@ fn outline(inputs: &[(Time, ExternalInput)], until: Time) -> Vec<Time> {
     times.take_while(|at| *at < until).collect()
 }
 
-/// Executes a run again up to `hold`. Returns `None` if the execution differs from the run.
-fn dump_at(finished: &Finished, hold: Hold) -> Option<Dump> {
+/// Executes a run again up to `site`, where `hold` stops a thread. Returns `None` if the execution
+/// differs from the run.
+fn dump_at(finished: &Finished, site: &Site, hold: Option<Hold>) -> Option<Dump> {
     let (report, inputs) = (&finished.report, finished.inputs.as_ref()?);
     let scenario = Scenario::parse_saved(&report.scenario, &report.scenario_toml).ok()?;
     // A held thread omits its later inputs.
-    let (at, expected) = (hold.at, outline(&inputs.inputs, hold.at));
-    let ((sender, receiver), host) = (mpsc::channel(), hold.host.clone());
+    let (at, expected) = (site.at, outline(&inputs.inputs, site.at));
+    let ((sender, receiver), host) = (mpsc::channel(), site.host.clone());
     let on_stop = move |run: &mut dyn StoppedRun| {
         if outline(run.inputs(), at) == expected {
             let earlier = run.inputs().partition_point(|(time, _)| *time < at);
@@ -131,8 +174,8 @@ fn dump_at(finished: &Finished, hold: Hold) -> Option<Dump> {
         }
         None
     };
-    let mut debugger = Debugger::new(hold.at, Box::new(on_stop));
-    debugger.hold = Some(hold);
+    let mut debugger = Debugger::new(at, Box::new(on_stop));
+    debugger.hold = hold;
     let mut context = RunContext::default().debugging(debugger);
     context.extra_runs = finished.extra_runs.clone();
     let settings = RunSettings {

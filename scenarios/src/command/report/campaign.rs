@@ -104,8 +104,9 @@ fn render_page(
     Ok(campaign_page_with(&page, &warnings, &insights))
 }
 
-/// Writes an HTML report into the directory of each saved run. Returns the fingerprints of the
-/// failures that got a report, and adds a remark for each report that could not be written.
+/// Writes an HTML report into the directory of each saved run, of its shrunk run if possible.
+/// Returns the fingerprints of the failures that got a report, and adds a remark for each report that
+/// could not be written.
 fn write_run_reports(
     campaign_dir: &Path,
     summary: &Summary,
@@ -126,6 +127,7 @@ fn write_run_reports(
             .map_err(Error::from)
             .and_then(|()| {
                 let saved = SavedRun::read(&dir, execution)?;
+                let saved = saved.shrunk().unwrap_or(saved);
                 let focus = excerpt::focus(&saved.report);
                 let (Reopened { finished, remark }, window) =
                     saved.recorded(excerpt::VIEWER_EVENTS, focus);

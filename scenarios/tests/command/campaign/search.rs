@@ -80,3 +80,18 @@ fn a_scenario_that_cannot_be_searched_is_rejected() {
     test_dir.assert_rejected("search long.toml", "is too long to search");
     assert!(!test_dir.path("searches").exists());
 }
+
+#[test]
+fn the_report_of_a_shrunk_failure_shows_the_shrunk_run() {
+    let test_dir = TestDir::new();
+    let campaign = "campaign small.toml --seeds 1..1 --bug fear#5 --no-shrink --out found";
+    test_dir.assert_exit(1, campaign);
+    let saved = test_dir.summary("found").failures.remove(0).saved;
+    let saved = format!("found/{}", saved.expect("the run is saved"));
+    let report = |source: &str| {
+        test_dir.assert_exit(0, &format!("report {source}"));
+        fs::read(test_dir.path(&saved).join("report.html")).expect("a report")
+    };
+    test_dir.assert_exit(0, &format!("shrink {saved} --budget 20"));
+    assert!(report("found").len() < report(&saved).len());
+}

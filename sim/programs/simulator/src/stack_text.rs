@@ -395,6 +395,36 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// Returns the stack of a hung thread from its `functions`, innermost first. Those of Python and the
+/// JVM end with their place in parentheses.
+pub(crate) fn stack_of_functions(functions: &[&str]) -> Stack {
+    let mut reader = Reader::default();
+    for text in functions {
+        let call = text
+            .strip_suffix(')')
+            .and_then(|call| call.rsplit_once('('));
+        let (function, place) = call.filter(|_| !text.contains("::")).unwrap_or((text, ""));
+        reader.push(function.trim_end(), place);
+    }
+    let mut stack = reader.current.stack;
+    for frame in (stack.frames.iter_mut()).filter(|frame| frame.file.is_empty()) {
+        if is_later_runtime(frame) || frame.function.contains(" as core::ops::") {
+            frame.origin = Origin::Runtime;
+        } else if frame.function.contains('.')
+            && !frame.function.contains("::")
+            && !functions.iter().any(|text| text.ends_with(')'))
+        {
+            frame.origin = go_origin(frame);
+        }
+    }
+    // In C, only a leading underscore marks the library's functions.
+    if stack.location().is_none() {
+        let own = (stack.frames.iter_mut()).filter(|frame| !frame.function.starts_with('_'));
+        own.for_each(|frame| frame.origin = Origin::Application);
+    }
+    stack
+}
+
 fn error(line: &str) -> String {
     short(line.into(), ERROR_CHARS_MAX)
 }

@@ -117,7 +117,8 @@ pub struct Site {
     pub step: Step,
 }
 
-/// A step of a host. Saving a run executes it again to get the stack of a request or a line.
+/// A step of a host. Saving a run executes it again to get the stack of a request, a line or a
+/// holder.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Step {
@@ -141,6 +142,8 @@ pub enum Step {
     Blocked(Vec<Stack>),
     /// It lacked threads, which have these stacks in a run without faults.
     Ended(Vec<Stack>),
+    /// It still held a claim, which it had taken at this site.
+    Holding(Box<Site>),
 }
 
 impl Site {
@@ -148,7 +151,7 @@ impl Site {
     pub fn stacks(&self) -> &[Stack] {
         match &self.step {
             Step::Exception(stacks) | Step::Blocked(stacks) | Step::Ended(stacks) => stacks,
-            Step::Request { .. } | Step::Line { .. } => &[],
+            Step::Request { .. } | Step::Line { .. } | Step::Holding(_) => &[],
         }
     }
 
@@ -162,6 +165,7 @@ impl Site {
                 let error = stacks.first().and_then(|stack| stack.error.as_deref());
                 format!("{host} failed at {at}: {}", error.unwrap_or_default())
             }
+            Step::Holding(_) => format!("{host} still held its claim at {at}"),
             Step::Blocked(_) => format!("{host} still waits here at {at}"),
             Step::Ended(_) => format!("{host} lacks this thread of a fault-free run at {at}"),
         }
@@ -171,7 +175,7 @@ impl Site {
 /// The code of a bug, as a saved run stores it in `location.json`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Location {
-    /// The step to which the stacks belong, in one line.
+    /// The step to which the stacks belong, in one line. Without stacks, it ends with the reason.
     pub step: String,
     /// The stacks, with source lines. Empty if none could be captured.
     pub stacks: Vec<Stack>,

@@ -50,6 +50,20 @@ pub fn encode_spin(thread: &str, call: &str, stack: &str) -> String {
     format!("spins: its thread {thread} repeats {call}{stack}{WATCHDOG_HINT}")
 }
 
+/// Reads the stored reason in a `ProgramEnd::Hung`. Returns what the program does, as a predicate,
+/// and the functions of its stack, innermost first.
+pub fn decode_hang(reason: &str) -> Option<(String, Vec<&str>)> {
+    let reason = reason.strip_suffix(WATCHDOG_HINT)?;
+    let (start, stack) = reason.split_once(", in ").unwrap_or((reason, ""));
+    let is = |hang: Hang| start.starts_with(hang.recorded()[0]);
+    let predicate = match () {
+        () if is(Hang::Computing) => "computes without end".into(),
+        () if is(Hang::BusyLoop) => "is in a busy loop".into(),
+        () => format!("keeps repeating {},", start.split_once(" repeats ")?.1),
+    };
+    Some((predicate, stack.split_terminator(" < ").collect()))
+}
+
 /// Converts the stored reason in a `ProgramEnd::Failed` or `ProgramEnd::Hung` to the text from
 /// which the failure's fingerprint is computed.
 pub(crate) fn fingerprint_text(reason: &str) -> String {

@@ -3,10 +3,12 @@
 use super::examination::{Reply, describe_op, time_of};
 use super::exceptions::Exception;
 use super::stable_text::stable_line;
-use super::{Examination, former};
+use super::{Examination, Kind, former};
 use crate::evaluation::checks::programming_error::name_of_exit;
 use crate::evaluation::index::activity::Call;
-use crate::stack_text::read_stacks;
+use crate::stack_text::{read_stacks, stack_of_functions};
+use zabsim_engine::environment::end_reason::decode_hang;
+use zabsim_engine::environment::external::ProgramEnd;
 use zabsim_engine::spec::lines::{is_progress_report, plain_line};
 use zabsim_properties::line_field;
 use zabsim_types::behavior::{Behavior, Site, Step};
@@ -135,6 +137,34 @@ impl Examination<'_> {
         Some(Behavior {
             text: text(&stack, Frame::name) + &self.describe_call(host, &stack, None),
             former_text: Some(text(&former::stack(&stack), former::name)),
+            is_weak: stack.location().is_none(),
+            site: Some(Site {
+                host: self.hosts[host].name.clone(),
+                at,
+                step: Step::Exception(vec![stack]),
+            }),
+            ..Behavior::default()
+        })
+    }
+
+    /// Describes a program that spins or never blocks, by the function in which it was stopped.
+    pub(super) fn hang(&self, finding: &Finding) -> Option<Behavior> {
+        let host = *self.named_hosts(finding).first()?;
+        let (at, ProgramEnd::Hung(reason)) = self.end_of_process(host, finding.at)? else {
+            return None;
+        };
+        let (predicate, functions) = decode_hang(reason)?;
+        let mut stack = stack_of_functions(&functions);
+        let function = (stack.location()).map(|frame| format!(" in `{}`", frame.name()));
+        let text = format!(
+            "{} {predicate}{}",
+            self.program(host),
+            function.unwrap_or_default()
+        );
+        stack.error = Some(format!("it {}", predicate.trim_end_matches(',')));
+        Some(Behavior {
+            text: text.trim_end_matches(',').into(),
+            former_text: Some(self.symptom(finding, Kind::Hang).text),
             is_weak: stack.location().is_none(),
             site: Some(Site {
                 host: self.hosts[host].name.clone(),

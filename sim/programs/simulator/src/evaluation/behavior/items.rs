@@ -202,10 +202,20 @@ impl<'a> Examination<'a> {
         let step = failed.or(steps.first());
         let after = step.map(|step| format!(" after {}", describe(step)));
         let line = || self.site_of_line(host, finding.at, |line| contains_word(line, item));
+        // An item without a node comes from state that the host has read and then written.
+        let write = || {
+            let mut calls = self
+                .calls_until(host, time_of(finding))
+                .filter(|_| steps.is_empty());
+            self.site_of_call(
+                calls.rfind(|call| call.txn.is_some() && Reply::of(call) == Reply::Success)?,
+            )
+        };
         Some(Behavior {
             is_weak: failed.is_none(),
             site: failed
                 .and_then(|(call, _)| self.site_of_call(call))
+                .or_else(write)
                 .or_else(line),
             ..Behavior::new(format!(
                 "{} processed an item again{}",

@@ -35,6 +35,8 @@ enum Kind {
     Overlap,
     /// A program ended.
     Exit,
+    /// A program spun, or never blocked.
+    Hang,
     /// A program printed a forbidden line.
     Line,
     LostItem,
@@ -80,7 +82,8 @@ impl Kind {
                 _,
             )
             | (_, Some(_)) => Kind::Stall,
-            (Code::Misuse | Code::Hung | Code::NotRunnable, _) => Kind::Specific,
+            (Code::Hung, _) => Kind::Hang,
+            (Code::Misuse | Code::NotRunnable, _) => Kind::Specific,
             _ if matches!(
                 finding.check.kind,
                 CheckKind::Assertions | CheckKind::Sanitizers
@@ -116,6 +119,7 @@ impl Examination<'_> {
             Kind::Overlap => self.overlap(finding),
             Kind::SurplusNode => self.surplus_node(finding),
             Kind::Exit => self.exit(finding),
+            Kind::Hang => self.hang(finding),
             Kind::Line => self.forbidden_line(finding),
             Kind::LostItem => self.lost_item(finding),
             Kind::RepeatedItem => self.repeated_item(finding),
@@ -127,9 +131,11 @@ impl Examination<'_> {
             .map(|text| self.without_replica_number(text))
             .filter(|text| *text != behavior.text);
         behavior.is_stall = is_stall;
-        behavior.trigger = self
-            .circumstances
-            .trigger(&finding.check, finding.at, cause);
+        // Without a request that shows how, another host's fault is no reason to repeat an item.
+        let is_alone = kind == Kind::RepeatedItem && behavior.is_weak;
+        let site = behavior.site.as_ref().filter(|_| is_alone);
+        let host = site.and_then(|site| self.host_named(&site.host));
+        behavior.trigger = (self.circumstances).trigger(&finding.check, finding.at, cause, host);
         Some(behavior)
     }
 
@@ -173,7 +179,7 @@ impl Examination<'_> {
             None => self.last_step(host, at),
         };
         Behavior {
-            is_weak: kind != Kind::Specific,
+            is_weak: !matches!(kind, Kind::Specific | Kind::Hang),
             site: self.named_hosts(finding).first().copied().and_then(site),
             ..Behavior::new(text)
         }

@@ -8,8 +8,9 @@ use super::examination::{Reply, describe_op, time_of};
 use super::stable_text::contains_word;
 use crate::evaluation::index::activity::{Call, Node};
 use std::collections::{BTreeMap, BTreeSet};
+use zabsim_model::TxnKind;
 use zabsim_model::holders::{Term, terms};
-use zabsim_types::behavior::{Behavior, Site};
+use zabsim_types::behavior::{Behavior, Site, Step};
 use zabsim_types::run::Finding;
 use zabsim_types::{HistoryKind, Op, SessionChange, Time};
 
@@ -168,6 +169,23 @@ impl<'a> Examination<'a> {
                     ))
                 }
             }
+            Standing::Deleted(call)
+                if call
+                    .txn
+                    .is_some_and(|txn| txn.what == TxnKind::CloseSession)
+                    && self.owner(call.session) == Some(host) =>
+            {
+                Behavior {
+                    former_text: Some(format!(
+                        "{program} kept {label} after it had deleted its node"
+                    )),
+                    site: self.site_of_holder(holder, finding.at),
+                    remedy: Some("end the claim before you close the session".into()),
+                    ..Behavior::new(format!(
+                        "{program} kept {label} after it had closed its session"
+                    ))
+                }
+            }
             Standing::Deleted(call) => {
                 let deleter = self.owner(call.session)?;
                 let (text, remedy) = match deleter == host {
@@ -189,7 +207,10 @@ impl<'a> Examination<'a> {
                     ..Behavior::new(text)
                 }
             }
-            _ if rank(&holder) < 4 => self.stale_holder(holder, &label, at),
+            _ if rank(&holder) < 4 => Behavior {
+                site: self.site_of_holder(holder, finding.at),
+                ..self.stale_holder(holder, &label, at)
+            },
             _ => {
                 let newest = holders.last()?;
                 // Without a lock, nothing shows which of the holders is at fault.
@@ -356,7 +377,7 @@ impl<'a> Examination<'a> {
             () if has_ignored(expired) => ("after it had learned that its session expired", "end the claim when the session expires".into()),
             () if was_told || has_ignored(disconnected) => (
                 "after it had lost its connection",
-                "end the claim at the disconnection (SUSPENDED), because a client learns of an expiry only when it reconnects".into(),
+                "interrupt the work and end the claim at the disconnection (SUSPENDED), because a client learns of an expiry only when it reconnects".into(),
             ),
             () if resumed.is_some() && !has_ignored(resumed) => (
                 "briefly after a pause",
@@ -372,6 +393,20 @@ impl<'a> Examination<'a> {
             remedy: Some(remedy),
             ..Behavior::new(format!("{} kept {label} {when}", self.program(host)))
         }
+    }
+
+    /// Returns the moment `at` of a holder that should have ended its claim by then.
+    fn site_of_holder(&self, holder: &Holder<'_, '_>, at: Time) -> Option<Site> {
+        let claim = self.site_of_claim(holder.host, holder.term)?;
+        // A host that takes its claim too late waits nowhere yet.
+        Some(match claim.at < at {
+            true => Site {
+                host: claim.host.clone(),
+                at,
+                step: Step::Holding(claim.into()),
+            },
+            false => claim,
+        })
     }
 
     /// Returns the line with which a host began a term.

@@ -100,14 +100,26 @@ impl RunCircumstances {
     }
 
     /// Returns the most telling circumstance of a violation, apart from lines and successful requests.
-    pub(crate) fn trigger(&self, check: &CheckId, at: Time, cause: &Cause) -> Option<String> {
+    /// With a `host`, prefers one that has happened to it.
+    pub(crate) fn trigger(
+        &self,
+        check: &CheckId,
+        at: Time,
+        cause: &Cause,
+        host: Option<usize>,
+    ) -> Option<String> {
         let is_routine = |text: &String| {
             text == NO_FAULT
                 || (self.events.iter()).any(|event| event.text == *text && event.kind >= Kind::Line)
         };
-        let mut texts = self.of_violation(check, at, cause).texts.into_iter();
-        texts
-            .find(|text| !is_routine(text))
+        let is_own = |text: &&String| {
+            let mut own = host.into_iter().flat_map(|host| self.events.of_host(host));
+            own.any(|event| event.text == **text && event.first() <= at)
+        };
+        let all = self.of_violation(check, at, cause).texts;
+        let mut texts = all.iter().filter(|text| !is_routine(text));
+        (texts.clone().find(is_own).or_else(|| texts.next()))
+            .cloned()
             .filter(|_| self.first_fault().is_some_and(|fault| fault <= at))
     }
 
