@@ -2,6 +2,7 @@
 //! the recorded server differed from the usual one.
 
 use super::compare::Mismatch;
+use super::read::Case;
 use crate::reference::Settings;
 use serde_json::Value;
 use zabsim_types::access::AccessControl;
@@ -9,11 +10,11 @@ use zabsim_types::access::AccessControl;
 /// The digest of `super:test`, the super user of the recorded servers.
 const SUPER_DIGEST: &str = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=";
 
-/// The recorded server's settings, from a case's `config`. `None` yields the defaults.
+/// The recorded server's settings, from a case's release and `config`.
 ///
 /// Returns an error if the configuration has a setting that [`Settings`] cannot express.
-pub fn recorded_settings(config: Option<&Value>) -> Result<Settings, Mismatch> {
-    match recorded_configuration(config)? {
+pub fn recorded_settings(case: &Case) -> Result<Settings, Mismatch> {
+    match recorded_configuration(case)? {
         (settings, AccessControl::ZOOKEEPER) => Ok(settings),
         _ => Err(Mismatch::new(
             "config",
@@ -24,15 +25,14 @@ pub fn recorded_settings(config: Option<&Value>) -> Result<Settings, Mismatch> {
 }
 
 /// Like [`recorded_settings`], and also returns the access control settings.
-pub fn recorded_configuration(
-    config: Option<&Value>,
-) -> Result<(Settings, AccessControl), Mismatch> {
+pub fn recorded_configuration(case: &Case) -> Result<(Settings, AccessControl), Mismatch> {
     let mut settings = Settings {
         super_digest: Some(SUPER_DIGEST.into()),
-        ..Settings::zookeeper_3_9_5()
+        ..Settings::of_releases(vec![case.release])
     };
     let mut access = AccessControl::ZOOKEEPER;
-    for (section, options) in config.and_then(Value::as_object).into_iter().flatten() {
+    let sections = case.config.as_ref().and_then(Value::as_object);
+    for (section, options) in sections.into_iter().flatten() {
         for option in options.as_array().into_iter().flatten() {
             let line = option.as_str().unwrap_or_default();
             let line = line.strip_prefix("-Dzookeeper.").unwrap_or(line);

@@ -13,7 +13,7 @@
 //! - Children are compared as sets.
 //! - If the recorded outcome was a race, the model passes if any resolution of the race matches.
 //!
-//! Source: recordings of a standalone Apache ZooKeeper 3.9.5 made by this project.
+//! Source: recordings of a standalone Apache ZooKeeper server, made by this project.
 
 mod compare;
 pub(crate) mod configuration;

@@ -69,7 +69,7 @@ pub fn run_on_model(case: &Case) -> Outcome {
 
 /// Executes `case`, resolving every race in the way that `race` specifies.
 fn run_with(case: &Case, race: Race) -> Outcome {
-    let (settings, access) = match recorded_configuration(case.config.as_ref()) {
+    let (settings, access) = match recorded_configuration(case) {
         Ok(configuration) => configuration,
         Err(mismatch) => {
             return Outcome {

@@ -7,6 +7,7 @@ use crate::intake::{InputError, json, json_error_message};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt;
+use zabsim_types::release::Release;
 use zabsim_types::text::op as format_op;
 
 /// A recorded case.
@@ -16,6 +17,8 @@ pub struct Case {
     pub id: String,
     /// A short description of the case.
     pub title: String,
+    /// The release of the recorded server. It is the latest one if the case names none.
+    pub release: Release,
     /// The server settings that differ from the defaults, or `None` if there are none.
     pub config: Option<Value>,
     /// Whether the case sleeps or restarts the server.
@@ -205,6 +208,7 @@ fn parse_case(value: &Value) -> Result<Case, String> {
         .ok_or(format!("case {id}: `steps` must be a list"))?;
     Ok(Case {
         title: string_field(value, "title")?,
+        release: (value["server"].as_str().and_then(Release::parse)).unwrap_or(Release::LATEST),
         config: value.get("config").cloned(),
         timing: flag("timing"),
         racy: flag("racy"),

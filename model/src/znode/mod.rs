@@ -63,6 +63,7 @@ use std::path::Path;
 use zabsim_collections::LookupSet;
 use zabsim_guarantees::allows_release_3_4;
 use zabsim_guarantees::history::{History, Outcome};
+use zabsim_types::release::Release;
 use zabsim_types::run::{Verdict, Violation};
 use zabsim_types::{HistoryEvent, HistoryKind, Id, SessionChange, SessionId, Time};
 
@@ -282,7 +283,7 @@ pub fn options_for(recording: &Recording) -> Options {
     let is_known = recording.loopback || recording.is_of_run;
     let address = is_known.then(|| Id::new("ip", "127.0.0.1"));
     let default_settings = || match recording.format {
-        Format::Recorded => crate::reference::Settings::zookeeper_3_9_5(),
+        Format::Recorded => crate::reference::Settings::of_releases(Release::candidates([None])),
         Format::Own => crate::reference::Settings::default(),
     };
     let mut options = Options {

@@ -20,7 +20,7 @@ const FILES: [(&str, &str, usize); 3] = [
     (
         "gaps",
         include_str!("../../../tests/data/conformance/gaps.jsonl"),
-        31,
+        35,
     ),
 ];
 

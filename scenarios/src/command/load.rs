@@ -85,7 +85,8 @@ pub(super) fn load(arguments: &Arguments, output: &mut Output<'_>) -> Result<u8,
             "the servers are in use, so the clients work below {path}"
         ));
     }
-    let history = out.map(|out| servers::begin_history(out, arguments.force, &servers));
+    let warn = &mut |warning: &str| output.warning(warning);
+    let history = out.map(|out| servers::begin_history(out, arguments.force, &servers, warn));
     let history = history.transpose()?;
     let done = load::run_in(chroot.as_ref(), &setup, programs, history, &|| {
         stop.is_set()

@@ -106,7 +106,8 @@ fn record_until(stop: &Stop, arguments: &Arguments, output: &mut Output<'_>) -> 
     let relay = arguments.tls.as_deref().map(Relay::load).transpose();
     let relay = relay.map_err(|error| error.to_string())?;
     let tree = existing_tree(arguments, &servers, relay.as_ref(), stop, output)?;
-    let history = servers::begin_history(&arguments.out, arguments.force, &servers)?;
+    let warn = &mut |warning: &str| output.warning(warning);
+    let history = servers::begin_history(&arguments.out, arguments.force, &servers, warn)?;
     let mut recorder = Recorder::new(history);
     if let Some(tree) = tree {
         let written = recorder.initial_tree(&tree);

@@ -157,6 +157,9 @@ impl SavedRun {
                 true => error.to_string(),
                 false => format!("{error}\nnote: the run was {}", describe_builds(&report)),
             })?;
+        if report.latest_zookeeper.is_none() {
+            scenario.use_former_servers();
+        }
         // Use the run's own copy of the tree, because the original may have changed.
         let history = file.with_file_name(HISTORY);
         if scenario.tree.is_some() && history.exists() {

@@ -100,6 +100,7 @@ pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
         even_voters_warning,
         client_crash_duration_warning,
         ignored_settings_warning,
+        newer_release_warning,
         late_branch_warning,
         undeclared_variable_warning,
     ]
@@ -117,6 +118,12 @@ pub(super) fn remarks(scenario: &Scenario) -> impl Iterator<Item = String> {
         .concat()
     });
     all.into_iter().flatten().chain(tree_warnings)
+}
+
+/// Warns if real servers run a release whose changes zabsim cannot know.
+fn newer_release_warning(scenario: &Scenario) -> Option<String> {
+    let releases = zabsim_simulator::server_releases(scenario.plan.ensemble.real_servers.as_ref()?);
+    releases.into_iter().find_map(|release| release?.warning())
 }
 
 /// Warns about a reference in a scenario without `[variables]`, where it is ordinary text.
@@ -147,6 +154,10 @@ fn ignored_settings_warning(scenario: &Scenario) -> Option<String> {
     let is_server_bug = |bug: Bug| !client_components.contains(&bug.entry().room);
     // Each setting, and whether the scenario uses it.
     let keys = [
+        (
+            "release",
+            configured.rules.release != defaults.rules.release,
+        ),
         (
             "snap_retain",
             configured.snap_retain != defaults.snap_retain,

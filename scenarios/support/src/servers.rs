@@ -3,13 +3,14 @@
 
 use super::clock;
 use std::fs::File;
-use std::io::BufWriter;
+use std::io::{BufRead, BufReader, BufWriter, Read, Write};
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
 use std::path::Path;
 use std::time::Duration;
 use zabsim_driver::outputs::{self, Kind};
 use zabsim_model::znode::{Recorded, Writer};
 use zabsim_model::{Options, Settings};
+use zabsim_types::release::Release;
 use zabsim_types::{Error, error};
 
 /// How long to wait for a server to start.
@@ -67,12 +68,37 @@ pub fn may_write(out: &Path, force: bool) -> Result<(), Error> {
     outputs::require_new(out, Kind::History, force, "file with --out")
 }
 
-/// Creates the history file for `servers` and writes its header, if [`may_write`] allows that.
-pub fn begin_history(out: &Path, force: bool, servers: &[SocketAddr]) -> Result<History, Error> {
+/// Asks a server for its release with `srvr`, which ZooKeeper allows by default. Returns `None` if
+/// the server is down, has no quorum or requires TLS.
+fn release_of(server: &SocketAddr) -> Option<Release> {
+    let mut socket = TcpStream::connect_timeout(server, RETRY_INTERVAL).ok()?;
+    socket.set_read_timeout(Some(RETRY_INTERVAL)).ok()?;
+    socket.write_all(b"srvr").ok()?;
+    let mut line = String::new();
+    BufReader::new(socket.take(256)).read_line(&mut line).ok()?;
+    Release::parse(
+        line.strip_prefix("Zookeeper version: ")?
+            .split(',')
+            .next()?,
+    )
+}
+
+/// Creates the history file for `servers` and writes its header, if [`may_write`] allows that. The
+/// header names the servers' releases. `warn` gets a message for each one that zabsim does not know.
+pub fn begin_history(
+    out: &Path,
+    force: bool,
+    servers: &[SocketAddr],
+    warn: &mut dyn FnMut(&str),
+) -> Result<History, Error> {
     may_write(out, force)?;
+    let releases = Release::candidates(servers.iter().map(release_of));
+    for warning in releases.iter().filter_map(|release| release.warning()) {
+        warn(&warning);
+    }
     let describe_error = |error| error!("cannot write {}: {error}", out.display());
     let options = Options {
-        settings: Settings::zookeeper_3_9_5(),
+        settings: Settings::of_releases(releases),
         ..Options::default()
     };
     let recorded = Recorded {
@@ -110,6 +136,24 @@ mod tests {
                 .starts_with(&format!("cannot connect to {down} (")),
             "{error}"
         );
+    }
+
+    #[test]
+    fn a_server_reports_its_release_unless_it_has_no_quorum() {
+        for (response, version) in [
+            ("Zookeeper version: 3.9.7-1a2b, built on 2026\n", "3.9.7"),
+            ("This ZooKeeper instance is not currently serving\n", ""),
+        ] {
+            let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+            let address = listener.local_addr().expect("the listener has an address");
+            let server = std::thread::spawn(move || {
+                let (mut socket, _) = listener.accept()?;
+                socket.read_exact(&mut [0; 4])?;
+                socket.write_all(response.as_bytes())
+            });
+            assert_eq!(release_of(&address), Release::parse(version));
+            server.join().expect("no panic").expect("a response");
+        }
     }
 
     #[test]

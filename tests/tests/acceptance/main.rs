@@ -28,6 +28,7 @@ mod readers;
 mod recipes;
 mod reconfiguration;
 mod released;
+mod releases;
 mod replay;
 mod report;
 mod report_layout;

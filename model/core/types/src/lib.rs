@@ -35,6 +35,7 @@ pub mod presentation;
 mod recipe_step;
 pub mod recording;
 pub mod redaction;
+pub mod release;
 mod report_cause;
 mod report_redaction;
 pub mod routing;

@@ -15,6 +15,7 @@ pub use decision::{Class, Finding, ONLY_ACCEPTED, Role};
 
 use crate::Time;
 use crate::cause::Cause;
+use crate::release::Release;
 use behavior::Behavior;
 use circumstances::{Accepted, Circumstances};
 use downtime::Downtime;
@@ -151,6 +152,10 @@ pub struct RunReport {
     /// The scenario as TOML, before any random values were generated. It lets the run be replayed
     /// from the report alone.
     pub scenario_toml: String,
+    /// The latest ZooKeeper release that the writer knew. If it is `None`, the built-in servers
+    /// followed [`Release::BASELINE`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub latest_zookeeper: Option<Release>,
     /// The parts of `about`, if it lists injected bugs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub about_parts: Option<AboutParts>,

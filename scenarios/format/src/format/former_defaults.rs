@@ -1,8 +1,17 @@
 //! Keeps the meaning of the scenario in a run that was saved before a default changed.
 
 use super::Scenario;
+use zabsim_types::release::Release;
 
 impl Scenario {
+    /// Applies the rules of 0.1 to the servers. Built-in ones then follow ZooKeeper 3.9.5.
+    pub fn use_former_servers(&mut self) {
+        let ensemble = &mut self.plan.ensemble;
+        if ensemble.real_servers.is_none() && ensemble.servers() > 0 {
+            ensemble.rules.release = Release::BASELINE;
+        }
+    }
+
     /// Applies the rules of 0.1 to a scenario that was parsed from `text`. The test is then
     /// strict only if it sets that key, and a program changes real files unless it sets
     /// `copy_on_write`. `HostOptions::has_former_rules` lists the other differences.

@@ -75,6 +75,7 @@ use zabsim_simulator::spec::settings::{ENVIRONMENT, SETTINGS};
 use zabsim_simulator::spec::{Ensemble, Fault, FaultSelection, Plan, ScriptedOp, aims_faults};
 use zabsim_support::suggest::did_you_mean;
 use zabsim_types::circumstances::Acceptance;
+use zabsim_types::release::Release;
 pub use zabsim_types::text::duration as duration_text;
 use zabsim_types::text::quoted;
 use zabsim_types::{Error, ServerId, SyncMode, error};
@@ -374,6 +375,9 @@ fn read_scenario(top: &Table<'_>) -> Result<Scenario, FormatError> {
         plan.session_timeout_ms = plan.session_timeout_ms.max(2 * plan.ensemble.tick_ms);
     }
     field::read_settings(top, SETTINGS, &mut plan)?;
+    if let Some(release) = top.optional("release", read_release)? {
+        plan.ensemble.rules.release = release;
+    }
     plan.deployment.client_ports =
         server::read_ports(top, "client_ports", plan.ensemble.servers())?;
     plan.client_options = client_options::read(top)?;
@@ -527,6 +531,25 @@ fn read_ensemble(top: &Table<'_>, warnings: &mut ParserWarnings) -> Result<Ensem
         weights,
         real_servers: server::read(top, (voters + observers + joiners).into())?,
         ..defaults
+    })
+}
+
+/// Reads the ZooKeeper release that the built-in servers follow.
+fn read_release(value: &Value<'_>) -> Result<Release, FormatError> {
+    let version = value.str()?;
+    let is_known =
+        |release: &Release| *release >= Release::BASELINE && !release.is_newer_than_known();
+    Release::parse(version).filter(is_known).ok_or_else(|| {
+        let (oldest, latest) = (Release::BASELINE, Release::LATEST);
+        value.error(
+            error!(
+                "the built-in servers cannot follow ZooKeeper {}",
+                quoted(version)
+            )
+            .hint(format!(
+                "use a release from {oldest} to {latest}, or run real servers"
+            )),
+        )
     })
 }
 

@@ -5,6 +5,7 @@ use super::{Scenario, action, claims, duration_text, field, outcome, quoted, tri
 use zabsim_simulator::seed_text;
 use zabsim_simulator::spec::Plan;
 use zabsim_simulator::spec::settings::{ENVIRONMENT, SETTINGS, Setting};
+use zabsim_types::release::Release;
 use zabsim_types::{OpKind, ServerId, SyncMode, text};
 use zabsim_workloads::{MIXED, Workload};
 
@@ -34,6 +35,9 @@ impl Scenario {
         if !plan.bugs.is_empty() {
             let ids: Vec<&str> = plan.bugs.members().map(|bug| bug.entry().id).collect();
             line(format!("bugs = {ids:?}"));
+        }
+        if plan.ensemble.rules.release != Release::LATEST {
+            line(format!("release = \"{}\"", plan.ensemble.rules.release));
         }
         if let Some(path) = &self.tree {
             line(format!("tree = {}", quoted(path)));

@@ -285,7 +285,9 @@ fn apply_settings(settings: &Properties, ensemble: &mut Ensemble) -> Result<(), 
     let rules = &mut ensemble.rules;
     rules.frame_bytes_max = capped("jute.maxbuffer", 0xf_ffff, 1_000, 1 << 30)? as usize;
     rules.outstanding_max = number("globalOutstandingLimit", 1_000, 1, u32::MAX)?;
-    rules.unused_container_ms = capped("znode.container.maxNeverUsedIntervalMs", 0, 0, 1 << 30)?;
+    let unused = "znode.container.maxNeverUsedIntervalMs";
+    rules.unused_container_ms =
+        (settings.contains_key(unused)).then_some(capped(unused, 0, 0, 1 << 30)?);
     rules.extended_types = flag("extendedTypesEnabled");
     rules.enforce_quota = flag("enforceQuota");
     let digest = settings.get("DigestAuthenticationProvider.superDigest");

@@ -119,7 +119,7 @@ fn run_attempts(
     if case.standalone_only {
         return OnEnsemble::StandaloneOnly;
     }
-    let configuration = match recorded_configuration(case.config.as_ref()) {
+    let configuration = match recorded_configuration(case) {
         Ok((settings, access)) => Configuration {
             rules: rules(settings),
             access,
@@ -273,7 +273,8 @@ fn rules(settings: Settings) -> Rules {
         frame_bytes_max: settings.max_frame,
         first_sequence: settings.first_sequence,
         first_version: settings.first_version,
-        unused_container_ms: settings.unused_container_ms,
+        unused_container_ms: Some(settings.unused_container_ms),
+        release: settings.releases[0],
         ..Rules::default()
     }
 }

@@ -10,7 +10,7 @@ use zabsim_types::Op;
 pub(super) fn needs_frames(case: &Case) -> bool {
     let is_raw = |request: &Request| match request {
         Request::Ping | Request::SetWatches(_) | Request::Unreadable(_) => true,
-        Request::Op(Op::Check { .. }) => true,
+        Request::Op(Op::Check { .. } | Op::DeleteContainer { .. }) => true,
         // The server closes the connection after an oversized request. A client library would then
         // reconnect, which the recorded client did not do.
         Request::Op(op) => frame_len(op) > Settings::MAX_FRAME,

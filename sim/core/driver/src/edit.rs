@@ -103,7 +103,7 @@ pub fn each_duration<S: Subject>(scenario: &mut S, visit: &mut dyn FnMut(&mut [&
 pub fn visit_duration(field: Field<'_>, visit: &mut dyn FnMut(&mut [&mut u64])) {
     match field {
         Field::Micros(us) => visit(&mut [us]),
-        Field::Millis(ms) => {
+        Field::Millis(ms) | Field::MaybeMillis(Some(ms)) => {
             let mut us = u64::from(*ms) * 1_000;
             visit(&mut [&mut us]);
             *ms = (us / 1_000) as u32;

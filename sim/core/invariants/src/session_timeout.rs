@@ -270,7 +270,7 @@ impl SessionTimeout {
         match mark {
             "local-session-expired" => term.local_expiry_step = Some(ensemble.server(server).steps),
             "reading-stopped" => drop(self.throttled.insert(term.last_frame_from)),
-            "frame-too-long" | "client-out-of-turn" => {
+            "frame-too-long" | "delete-container-refused" | "client-out-of-turn" => {
                 let (session, _) = term.last_frame_from;
                 self.exempt(session);
             }

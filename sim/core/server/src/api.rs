@@ -5,6 +5,7 @@
 //! an observer.
 
 use std::sync::Arc;
+use zabsim_types::release::Release;
 use zabsim_types::{ClientFrame, FRAME_BYTES_MAX, ServerFrame, SessionId, Zxid};
 
 /// Identifies a client connection. The driver must never reuse an ID within a run.
@@ -184,6 +185,8 @@ pub struct Config {
 /// Settings that affect responses to clients. They must be equal on all servers of an ensemble.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Rules {
+    /// The ZooKeeper release whose changes of behavior the server has.
+    pub release: Release,
     /// Whether TTL nodes are enabled (`zookeeper.extendedTypesEnabled`). Containers are always
     /// enabled.
     pub extended_types: bool,
@@ -197,7 +200,7 @@ pub struct Rules {
     pub super_digest: Option<Arc<str>>,
     /// Whether a client's `deleteContainer` is limited to containers and TTL nodes and requires
     /// `DELETE` on the parent. ZooKeeper 3.9.5 lets any client remove any childless, non-ephemeral
-    /// node this way.
+    /// node this way. It has no effect on a release that rejects the request.
     pub guard_delete_container: bool,
     /// Maximum size of a request frame, in bytes (`jute.maxbuffer`). The server closes a connection
     /// that sends a larger one.
@@ -215,15 +218,22 @@ pub struct Rules {
     /// Number of pending requests above which a server stops reading from connections that are
     /// awaiting a reply (`globalOutstandingLimit`).
     pub outstanding_max: u32,
-    /// Age in milliseconds at which a container that never had a child is removed. 0 means never,
-    /// as in ZooKeeper 3.9. Version 3.10 uses five minutes
-    /// (`znode.container.maxNeverUsedIntervalMs`, ZOOKEEPER-4915).
-    pub unused_container_ms: u32,
+    /// Age in milliseconds at which a container that never had a child is removed. 0 means never, and
+    /// `None` the default of the release (`znode.container.maxNeverUsedIntervalMs`).
+    pub unused_container_ms: Option<u32>,
+}
+
+impl Rules {
+    /// Returns `unused_container_ms`, or else the default of the release.
+    pub fn unused_container_age_ms(&self) -> u32 {
+        (self.unused_container_ms).unwrap_or(self.release.unused_container_ms())
+    }
 }
 
 impl Default for Rules {
     fn default() -> Rules {
         Rules {
+            release: Release::LATEST,
             extended_types: true,
             enforce_quota: false,
             first_configuration: None,
@@ -234,7 +244,7 @@ impl Default for Rules {
             first_version: 1,
             connections_max: 0,
             outstanding_max: 1_000,
-            unused_container_ms: 0,
+            unused_container_ms: None,
         }
     }
 }

@@ -11,12 +11,11 @@
 //! The order of the checks determines which error a client gets, so that order follows recordings
 //! of a real server.
 //!
-//! An expected version of −1 matches any version. Versions wrap, so a node's version can itself
-//! reach −1, and a client then cannot make an update conditional on it (ZOOKEEPER-4743, fixed after
-//! 3.9.5).
+//! An expected version of −1 matches any version. Versions wrap, and since ZooKeeper 3.10 they
+//! skip −1, on which a client could not make an update conditional (ZOOKEEPER-4743).
 //!
-//! Differs from ZooKeeper: a new ACL takes effect as soon as it is prepared. ZooKeeper uses the
-//! applied tree, so it may check a write that closely follows a setACL against the old ACL.
+//! Differs from ZooKeeper before 3.9.7: a new ACL takes effect as soon as it is prepared. Those
+//! releases may check a write that closely follows a setACL against the old ACL.
 //!
 //! Source: ZooKeeper 3.9 `PrepRequestProcessor`, `ContainerManager`; ZOOKEEPER-1208 (the closing
 //! flag); ZOOKEEPER-2623 (a check outside a multi never reaches this stage).
@@ -46,6 +45,7 @@ use sessions::Tracker;
 use zab::{InjectedBugs, QuorumConfig, Time};
 use zabsim_collections::SortedMap;
 use zabsim_types::access::AccessControl;
+use zabsim_types::release::Change::SkipsAnyVersion;
 use zabsim_types::{
     Acl, CreateMode, Data, ErrorCode, Op, Perms, SessionId, ZPath, Zxid, parent_of, validate,
 };
@@ -182,10 +182,10 @@ impl NodeRecord {
             return Err(ErrorCode::NotEmpty);
         }
         let idle_ms = time_ms.saturating_sub(self.mtime);
-        let unused_ms = i64::from(rules.unused_container_ms);
+        let unused_ms = i64::from(rules.unused_container_age_ms());
         let is_due = match self.owner {
-            // A container that never had a child is removed only if `unused_container_ms` is set
-            // and has elapsed.
+            // A container that never had a child is removed only after `unused_ms`, unless that
+            // is 0.
             Owner::Container => {
                 self.creates != 0
                     || unused_ms > 0 && idle_ms > unused_ms
@@ -319,6 +319,7 @@ impl Preparing<'_> {
         if parent.owner.is_session() {
             return Err(ErrorCode::NoChildrenForEphemerals);
         }
+        self.validate_quota(&path, data)?;
         self.check_quota(&path, Amount::of(data))?;
         parent.creates = parent.creates.wrapping_add(1);
         parent.children += 1;
@@ -426,6 +427,7 @@ impl Preparing<'_> {
             count: 0,
             bytes: quota::len(data) - quota::len(&node.data),
         };
+        self.validate_quota(path, data)?;
         self.check_quota(path, delta)?;
         let version = match self.db.tree.bugs.checks_version_on_write() {
             true => next_version(self.rules, node.version, version)?,
@@ -574,6 +576,7 @@ fn next_version(rules: &Rules, current: i32, expected: i32) -> Result<i32, Error
     }
     Ok(match current {
         0 => rules.first_version,
+        -2 if rules.release.has(SkipsAnyVersion) => 0,
         _ => current.wrapping_add(1),
     })
 }

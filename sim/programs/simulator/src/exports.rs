@@ -24,7 +24,6 @@ pub use zabsim_engine::environment::external::{
 };
 pub use zabsim_engine::environment::host_event::{ClaimChange, HostEvent};
 pub use zabsim_engine::environment::program::{Program, ProgramContext, Stopping};
-pub use zabsim_engine::environment::release::Release;
 pub use zabsim_engine::environment::scripted_ops::ScriptedOpWatch;
 pub use zabsim_engine::environment::server_status::ServerStatus;
 pub use zabsim_engine::environment::starting_tree::StartingTree;
@@ -41,6 +40,7 @@ pub use zabsim_engine::record::test_record::TestRecord;
 pub use zabsim_engine::record::trace::TraceLine;
 pub use zabsim_engine::record::unchecked_locks::unchecked_lock;
 pub use zabsim_engine::record::vacancy::first_vacancy;
+pub use zabsim_types::release::Release;
 /// What a set of runs exercised.
 pub mod account {
     pub use crate::run::account::*;
@@ -51,7 +51,7 @@ pub use crate::evaluation::checks::properties::{PropertyCheck, property_checks};
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
 pub use crate::hosts::directory::{remove_abandoned_run_directories, remove_own_run_directories};
 #[cfg(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu"))]
-pub use crate::hosts::zookeeper::find_servers;
+pub use crate::hosts::zookeeper::{find_servers, server_releases};
 pub use crate::run::catalog::checks;
 pub use crate::run::commands::{ResolvedCommand, ResolvedCommands, pin_commands, resolve_commands};
 pub use crate::run::context::RunContext;
@@ -83,6 +83,12 @@ pub use zabsim_server::{ConnId, Monitor, NodeState, Rules};
 /// Checks that real servers can be started on this platform.
 ///
 /// # Errors
+/// Returns no release, because real servers require x86-64 Linux with glibc.
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
+pub fn server_releases(_: &crate::spec::RealServerSettings) -> Vec<Option<Release>> {
+    Vec::new()
+}
+
 /// Always fails, because real servers require x86-64 Linux with glibc.
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
 pub fn find_servers(_: &crate::spec::RealServerSettings) -> Result<(), Error> {

@@ -137,7 +137,7 @@ fn four_letter_words() {
     let all = ["s1", "s2", "s3"].map(|server| send_word(server, "srvr"));
     assert!(
         all.iter()
-            .all(|one| one.starts_with("Zookeeper version: 3.9.5-"))
+            .all(|one| one.starts_with("Zookeeper version: 3.10.0-"))
     );
     let count = |lines: &str| all.iter().filter(|one| one.contains(lines)).count();
     assert_eq!(count("Mode: leader\nNode count: 5\nProposal sizes"), 1);

@@ -41,7 +41,7 @@ pub(crate) mod starting_nodes;
 mod system_nodes;
 mod writes;
 
-use crate::committed_log::{CommittedLog, CommittedTxn, position_near};
+use crate::committed_log::{CommittedLog, CommittedTxn, TxnKind, position_near};
 use crate::reference::{
     AccessContext, Model, Settings, Stamp, Trigger, WatchList, grants, watch_of,
 };
@@ -124,6 +124,8 @@ pub(crate) struct PathTriggers {
     pub within: Vec<(Zxid, WatchKind, u32)>,
     /// The node's `mzxid` and `pzxid` before the log, or `None` if it did not exist then.
     pub initial_zxids: Option<(Zxid, Zxid)>,
+    /// Each ACL that the node has had, with the zxid that set it. The initial one has zxid zero.
+    pub acls: Vec<(Zxid, Acl)>,
 }
 
 impl PathTriggers {
@@ -280,8 +282,10 @@ impl<'a> Replay<'a> {
         let next = self.triggers.len() as u32;
         let path_index = *self.watched.entry(path).or_insert(next);
         if path_index == next {
+            let node = self.tree.node(path).ok();
             let triggers = PathTriggers {
-                initial_zxids: self.tree.node(path).ok().map(|it| (it.mzxid, it.pzxid)),
+                initial_zxids: node.map(|node| (node.mzxid, node.pzxid)),
+                acls: Vec::from_iter(node.map(|node| (Zxid::ZERO, node.acl.clone()))),
                 ..PathTriggers::default()
             };
             self.triggers.push((path, triggers));
@@ -416,6 +420,12 @@ impl<'a> Replay<'a> {
 
     /// Records the triggers of `txn`, which `model` has just applied, in `fired` and `triggers`.
     fn record_triggers(&mut self, model: &Model, txn: &CommittedTxn) {
+        if let TxnKind::SetAcl { path, .. } = &txn.what
+            && let (Some(watched), Ok(node)) = (self.watched.get(&**path), model.node(path))
+        {
+            let (_, triggers) = &mut self.triggers[*watched as usize];
+            triggers.acls.push((txn.zxid, node.acl.clone()));
+        }
         let first = self.fired.len();
         for Trigger {
             list,
@@ -463,6 +473,9 @@ impl<'a> Replay<'a> {
             }
             if let Some(watched) = watched {
                 let (_, triggers) = &mut self.triggers[*watched as usize];
+                if *kind == WatchKind::NodeCreated {
+                    triggers.acls.push((txn.zxid, acl.clone()));
+                }
                 match list {
                     WatchList::Data => triggers.data.push(trigger),
                     WatchList::Child => triggers.child.push(trigger),

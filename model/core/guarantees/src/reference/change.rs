@@ -1,7 +1,7 @@
 //! Executes writes on the reference model: their effects, results and watch triggers.
 //!
 //! The order of the checks determines which error a request gets, so each function follows
-//! ZooKeeper 3.9.5's `PrepRequestProcessor.pRequest2Txn`. For a valid path, the common errors come
+//! ZooKeeper 3.10's `PrepRequestProcessor.pRequest2Txn`. For a valid path, the common errors come
 //! in this order:
 //!
 //! - create: `NoNode` (parent), `NoAuth` (CREATE on the parent), `NodeExists`,
@@ -20,6 +20,7 @@ use super::model::{Mark, Model, Stamp, Undo, WatchList};
 use super::rewind::rewinds_to;
 use super::tree::{Life, Node};
 use std::collections::btree_map::Entry;
+use zabsim_types::release::Change::RejectsDeleteContainer;
 use zabsim_types::{
     Acl, CONFIG_NODE, CreateMode, Data, ErrorCode, Op, OpResult, Perms, Reply, SessionId,
     WatchKind, ZPath, validate,
@@ -276,6 +277,7 @@ impl Model {
             return Err(ErrorCode::NoChildrenForEphemerals);
         }
         let bytes = data.as_ref().map_or(0, |bytes| bytes.len() as i64);
+        self.validate_quota(&path, data)?;
         self.check_quota(&path, bytes, 1)?;
         let owner = if mode.is_ephemeral() {
             stamp.session
@@ -336,6 +338,10 @@ impl Model {
         stamp: Stamp,
         rights: AccessContext<'_>,
     ) -> OpResult {
+        // The server that receives the request closes the connection, so no result is legal.
+        if stamp.session != SessionId::NONE && !self.settings.may_lack(RejectsDeleteContainer) {
+            return Err(ErrorCode::ConnectionLoss);
+        }
         let parent_path = parent_of_deletable(self, path)?;
         let node = self.nodes.get(path).ok_or(ErrorCode::NoNode)?;
         if node.has_children_at(rights.as_of) {
@@ -366,9 +372,10 @@ impl Model {
         self.check_permission(node, Perms::WRITE, rights)?;
         let length = |data: &Data| data.as_ref().map_or(0, |bytes| bytes.len() as i64);
         let bytes_added = length(data) - length(&node.data);
+        self.validate_quota(path, data)?;
         self.check_quota(path, bytes_added, 0)?;
         check_version(node.version, version)?;
-        let next = self.settings().version_after(node.version);
+        let next = self.version_after(node.version);
         let stat = self.replace_data(path, data, next, stamp);
         self.add_quota_usage(path, bytes_added, 0);
         Ok(Reply::Set { stat })
@@ -419,7 +426,7 @@ impl Model {
         let node = self.node(path)?;
         self.check_permission(node, Perms::ADMIN, rights)?;
         check_version(node.aversion, version)?;
-        let next = self.settings().version_after(node.aversion);
+        let next = self.version_after(node.aversion);
         let node = self.nodes.get_mut(path).expect("the node was looked up");
         let aversion = std::mem::replace(&mut node.aversion, next);
         let former = std::mem::replace(&mut node.acl, acl);
@@ -546,8 +553,8 @@ fn split(path: &str) -> (&str, &str) {
     (if at == 0 { "/" } else { &path[..at] }, &path[at + 1..])
 }
 
-/// Checks an expected version, where −1 matches any version. A node's version can wrap around to
-/// −1, but as in ZooKeeper 3.9.5, a request cannot require exactly that version.
+/// Checks an expected version, where −1 matches any version. Before ZooKeeper 3.10, a node's
+/// version can wrap around to −1, but a request cannot require exactly that version.
 fn check_version(actual: i32, wanted: i32) -> Result<(), ErrorCode> {
     if wanted == -1 || wanted == actual {
         Ok(())

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::access::AccessControl;
+use zabsim_types::release::{Change, MULTI_READ_BYTES_MAX, MULTI_READ_OPS_MAX, Release};
 use zabsim_types::{
     Acl, CONFIG_NODE, Data, ErrorCode, Op, OpResult, Perms, Reply, SessionId, WatchKind, ZPath,
     Zxid,
@@ -52,6 +53,8 @@ pub struct Stamp {
 #[derive(Clone, Debug)]
 pub struct Model {
     pub(super) settings: Settings,
+    /// The release of the leader, which executes the writes. It is one of `settings.releases`.
+    pub(crate) release: Release,
     pub(super) nodes: Nodes,
     /// Open sessions and the ephemerals of each.
     pub(super) sessions: BTreeMap<SessionId, BTreeSet<ZPath>>,
@@ -74,7 +77,7 @@ pub struct Model {
     /// Whether any ACL was replaced or any session's end deleted a node. While this is false,
     /// `former_states` has nothing to find and returns immediately.
     pub(super) has_former_states: bool,
-    /// Whether a leader that lags in applying transactions may use a former ACL, as ZooKeeper does.
+    /// Whether a leader that lags in applying transactions may use a former ACL, if its release does.
     pub(crate) acls_may_lag: bool,
     /// Whether ACLs are enforced, and which schemes they may use.
     pub(crate) access: AccessControl,
@@ -181,6 +184,7 @@ impl Model {
         };
         nodes.insert(CONFIG_NODE.into(), config);
         Model {
+            release: *settings.releases.last().unwrap_or(&Release::LATEST),
             settings,
             nodes,
             sessions: BTreeMap::new(),
@@ -453,9 +457,17 @@ impl Model {
                 if !ops.iter().all(allowed) {
                     return Err(ErrorCode::MarshallingError);
                 }
+                let is_limited = self.settings.may_have(Change::LimitsMultiRead);
+                if is_limited && ops.len() > MULTI_READ_OPS_MAX {
+                    return Err(ErrorCode::BadArguments);
+                }
                 let read = |op| self.read_as(op, session, rights);
-                let results = ops.iter().map(read).collect();
-                Ok(Reply::MultiRead { results })
+                let results: Vec<OpResult> = ops.iter().map(read).collect();
+                let bytes: usize = results.iter().flatten().map(content_bytes).sum();
+                match is_limited && bytes > MULTI_READ_BYTES_MAX {
+                    true => Err(ErrorCode::BadArguments),
+                    false => Ok(Reply::MultiRead { results }),
+                }
             }
             Op::WhoAmI => {
                 let ids = acl::who_am_i(rights.ids);
@@ -547,10 +559,26 @@ impl Model {
                 (Ok(Reply::Identities { ids: expected }), Ok(Reply::Identities { ids })) => {
                     acl::is_same_identities(&expected, ids)
                 }
+                // The limits are exceeded, but the server may run a release without them.
+                (Err(ErrorCode::BadArguments), Ok(Reply::MultiRead { results })) => {
+                    let read = |op| self.read_as(op, session, rights);
+                    self.settings.may_lack(Change::LimitsMultiRead)
+                        && matches!(op, Op::MultiRead { ops }
+                            if ops.iter().map(read).eq(results.iter().cloned()))
+                }
                 (Ok(expected), Ok(observed)) => expected == *observed,
                 (Err(expected), Err(observed)) => expected == observed,
                 _ => false,
             },
+        }
+    }
+
+    /// The data or ACL version after one change to a node that has `version`.
+    pub(super) fn version_after(&self, version: i32) -> i32 {
+        match version {
+            0 => self.settings.first_version,
+            -2 if self.release.has(Change::SkipsAnyVersion) => 0,
+            _ => version.wrapping_add(1),
         }
     }
 
@@ -568,7 +596,8 @@ impl Model {
         wanted: Perms,
         rights: AccessContext<'_>,
     ) -> Result<(), ErrorCode> {
-        let as_of = rights.as_of.filter(|_| self.acls_may_lag);
+        let may_lag = || self.acls_may_lag && !self.release.has(Change::ChecksPendingAcl);
+        let as_of = rights.as_of.filter(|_| may_lag());
         if grants(node.acl_at(as_of), wanted, rights.ids, self.access) {
             Ok(())
         } else {
@@ -593,5 +622,17 @@ impl Model {
             let children = node.children.iter();
             pending.extend(children.map(|name| format!("{path}/{name}")));
         }
+    }
+}
+
+/// The size with which one result counts toward the limit of a `multiRead`.
+fn content_bytes(reply: &Reply) -> usize {
+    match reply {
+        Reply::Data { data, .. } => data.as_ref().map_or(0, |bytes| bytes.len()),
+        Reply::Children { names, .. } => {
+            let sizes = names.iter().map(|name| 4 + name.encode_utf16().count());
+            sizes.sum()
+        }
+        _ => 0,
     }
 }

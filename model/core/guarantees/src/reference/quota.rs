@@ -9,6 +9,7 @@
 
 use super::model::{Model, Undo};
 use std::sync::Arc;
+use zabsim_types::release::Change;
 use zabsim_types::{Data, ErrorCode, ZPath, parent_of};
 
 /// The root of the tree that holds all quota nodes.
@@ -60,6 +61,22 @@ impl QuotaValues {
     }
 }
 
+/// Whether `data` is a list of `name=number` pairs, as `StatsTrack.isValidStatsData` reads it. Java
+/// drops empty fields only at the end of a split, so a leading separator is an error.
+fn is_well_formed(data: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(data);
+    let text = text.trim_end_matches([',', ';']);
+    let is_valid = |pair: &str| match pair.trim_end_matches('=').split_once('=') {
+        None | Some(("", _)) => false,
+        Some((_, rest)) => {
+            let number = rest.split('=').next().unwrap_or_default();
+            number.is_empty() || number.parse::<i64>().is_ok()
+        }
+    };
+    let mut pairs = text.split([',', ';']).filter(|pair| !pair.is_empty());
+    !text.starts_with([',', ';']) && pairs.all(is_valid)
+}
+
 /// The path of the limits or stats node for the quota on `path`. `node` is that node's name.
 fn quota_node_path(path: &str, node: &str) -> String {
     format!("{QUOTA}{path}/{node}")
@@ -91,6 +108,22 @@ impl Model {
             at = parent_of(path);
         }
         None
+    }
+
+    /// Rejects a limits or stats node that belongs to no path, or whose `data` is malformed.
+    pub(super) fn validate_quota(&self, path: &str, data: &Data) -> Result<(), ErrorCode> {
+        let parts = path
+            .strip_prefix(QUOTA)
+            .filter(|rest| rest.starts_with('/'));
+        match parts.and_then(|rest| rest.rsplit_once('/')) {
+            Some((subject, LIMITS | STATS))
+                if self.release.has(Change::ValidatesQuotas)
+                    && (subject.is_empty() || !data.as_deref().is_some_and(is_well_formed)) =>
+            {
+                Err(ErrorCode::BadArguments)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Checks that adding `bytes` and `count` at `path` exceeds no hard limit. The check uses the

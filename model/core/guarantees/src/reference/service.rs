@@ -8,6 +8,7 @@ use super::size::frame_len;
 use super::watches::WatchTable;
 use zabsim_collections::Lookup;
 use zabsim_types::access::AccessControl;
+use zabsim_types::release::Change;
 use zabsim_types::{
     AddWatchMode, ErrorCode, Id, Op, OpResult, Perms, Reply, SessionId, WatchEvent, WatchKind,
     ZPath, Zxid,
@@ -139,10 +140,12 @@ impl Service {
         notices
     }
 
-    /// Whether the server reads this request. A request that exceeds the frame size limit is not
-    /// read, and the server closes the connection without a reply.
+    /// Whether the server reads this request. If it exceeds the frame size limit, or if the release
+    /// rejects its opcode, the server closes the connection without a reply.
     pub fn reads(&self, op: &Op) -> bool {
-        frame_len(op) <= self.model.settings().max_frame
+        let is_rejected = matches!(op, Op::DeleteContainer { .. })
+            && self.model.release.has(Change::RejectsDeleteContainer);
+        frame_len(op) <= self.model.settings().max_frame && !is_rejected
     }
 
     /// Executes a request.
@@ -197,7 +200,15 @@ impl Service {
     /// was created and then deleted.
     pub fn set_watches(&mut self, session: SessionId, set: &WatchesToSet) -> Vec<Notice> {
         let mut missed = Vec::new();
+        let ids = self.ids.get(&session).map_or(&[][..], Vec::as_slice);
+        let hides = self.model.release.has(Change::HidesUnreadableCatchUp);
         let mut miss = |kind, path: &ZPath| {
+            let node = self.model.node(path);
+            if hides
+                && node.is_ok_and(|node| !grants(&node.acl, Perms::READ, ids, self.model.access))
+            {
+                return;
+            }
             let path = path.clone();
             missed.push(Notice {
                 session,

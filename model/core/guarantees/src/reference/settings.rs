@@ -2,8 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
+use zabsim_types::release::{Change, Release};
 
-/// The settings of the reference model. When deserializing, missing fields take their defaults.
+/// The settings of the reference model. When deserializing, missing fields take their defaults,
+/// except that the release is then ZooKeeper 3.9.5.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Settings {
@@ -29,8 +31,8 @@ pub struct Settings {
     /// connection.
     pub max_frame: usize,
     /// Whether a client's `deleteContainer` is limited to containers and TTL nodes and requires
-    /// `DELETE` on the parent. Disable it only to compare with ZooKeeper 3.9.5, which lets any
-    /// client remove any childless, non-ephemeral node this way.
+    /// `DELETE` on the parent. ZooKeeper 3.9.5 lets any client remove any childless, non-ephemeral
+    /// node this way. It has no effect on a release that rejects the request.
     pub guard_delete_container: bool,
     /// The initial value of each node's sequence counter. ZooKeeper always uses 0.
     pub first_sequence: i32,
@@ -39,7 +41,16 @@ pub struct Settings {
     pub first_version: i32,
     /// Age in milliseconds at which a container that never had a child may be removed, or 0 for
     /// never (`znode.container.maxNeverUsedIntervalMs`).
+    #[serde(default)]
     pub unused_container_ms: u32,
+    /// The releases whose behavior is legal, in ascending order. There are several during an
+    /// upgrade, or if the release is unknown.
+    #[serde(default = "baseline")]
+    pub releases: Vec<Release>,
+}
+
+fn baseline() -> Vec<Release> {
+    vec![Release::BASELINE]
 }
 
 fn is_one(version: &i32) -> bool {
@@ -50,20 +61,25 @@ impl Settings {
     /// The default of `jute.maxbuffer`, in bytes.
     pub const MAX_FRAME: usize = 0xf_ffff;
 
-    /// The data or ACL version after one change to a node that has `version`.
-    pub(crate) fn version_after(&self, version: i32) -> i32 {
-        match version {
-            0 => self.first_version,
-            _ => version.wrapping_add(1),
+    /// Settings that match these releases of Apache ZooKeeper, including their defects.
+    pub fn of_releases(releases: Vec<Release>) -> Settings {
+        let ages_ms = releases.iter().map(|release| release.unused_container_ms());
+        Settings {
+            guard_delete_container: false,
+            unused_container_ms: ages_ms.max().unwrap_or(0),
+            releases,
+            ..Settings::default()
         }
     }
 
-    /// Settings that match Apache ZooKeeper 3.9.5, including its defects.
-    pub fn zookeeper_3_9_5() -> Settings {
-        Settings {
-            guard_delete_container: false,
-            ..Settings::default()
-        }
+    /// Whether at least one of the releases has `change`.
+    pub(crate) fn may_have(&self, change: Change) -> bool {
+        self.releases.iter().any(|release| release.has(change))
+    }
+
+    /// Whether at least one of the releases lacks `change`.
+    pub(crate) fn may_lack(&self, change: Change) -> bool {
+        self.releases.iter().any(|release| !release.has(change))
     }
 }
 
@@ -81,7 +97,8 @@ impl Default for Settings {
             guard_delete_container: true,
             first_sequence: 0,
             first_version: 1,
-            unused_container_ms: 0,
+            unused_container_ms: Release::LATEST.unused_container_ms(),
+            releases: vec![Release::LATEST],
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use std::sync::Arc;
+use zabsim_types::release::Release;
 use zabsim_types::{
     Acl, CONFIG_NODE, CreateMode, Data, ErrorCode, Id, Op, OpResult, Perms, Reply, SessionId, Stat,
     SyncMode, WatcherType, Zxid,
@@ -326,7 +327,13 @@ fn delete_container_rejects_other_nodes() {
         call(&mut service, &container).expect("the create succeeds");
         service
     };
-    let mut guarded = with(Settings::default());
+    let mut latest = with(Settings::default());
+    assert!(!latest.reads(&delete_container("/c")));
+    assert!(call(&mut latest, &delete_container("/c")).is_err());
+    let mut guarded = with(Settings {
+        releases: vec![Release::BASELINE],
+        ..Settings::default()
+    });
     assert_eq!(
         call(&mut guarded, &delete_container("/plain")),
         Err(ErrorCode::BadArguments)
@@ -339,7 +346,7 @@ fn delete_container_rejects_other_nodes() {
         call(&mut guarded, &delete_container("/c")),
         Ok(Reply::Deleted)
     );
-    let mut unguarded = with(Settings::zookeeper_3_9_5());
+    let mut unguarded = with(Settings::of_releases(vec![Release::BASELINE]));
     assert_eq!(
         call(&mut unguarded, &delete_container("/plain")),
         Ok(Reply::Deleted)

@@ -31,7 +31,7 @@ pub fn json_schema() -> Value {
     ]);
     let published = keys([("host", text()), ("port", integer())]);
     let mut top = keys([
-        ("name about tree zoo_cfg", text()),
+        ("name about release tree zoo_cfg", text()),
         ("extends upgrade", one_or_more(text())),
         ("namespace", text()),
         ("seed", seed()),

@@ -83,7 +83,7 @@ pub(super) fn of_field(field: &Field<'_>) -> Value {
         Field::Servers(_) | Field::OtherEnd(_) | Field::MaybeServers(_) => target(),
         Field::Groups(_) => list(target()),
         Field::Clients(..) | Field::Programs(_) => either(text(), list(either(integer(), text()))),
-        Field::Micros(_) | Field::Millis(_) => duration(),
+        Field::Micros(_) | Field::Millis(_) | Field::MaybeMillis(_) => duration(),
         Field::Range(_) => one_or_more(duration()),
         Field::Number(_, bounds) => {
             json!({"type": "integer", "minimum": bounds.start(), "maximum": bounds.end()})

@@ -66,7 +66,7 @@ impl Fixture<'_> {
 
 fn fixture(file: &mut Vec<u8>) -> Fixture<'_> {
     let options = Options {
-        settings: Settings::zookeeper_3_9_5(),
+        settings: Settings::of_releases(vec![zabsim_types::release::Release::BASELINE]),
         ..Options::default()
     };
     let of = Recorded {

@@ -14,7 +14,6 @@ pub mod network;
 pub mod program;
 pub mod protocol;
 pub mod real_time;
-pub mod release;
 pub mod scripted_ops;
 pub mod server_process;
 pub mod server_status;

@@ -2,7 +2,6 @@
 //! only for replies, watches and the client's clock.
 
 use crate::environment::executor::BoxFuture;
-use crate::environment::release::Release;
 use crate::environment::scripted_ops::{ScriptedOpWatch, ScriptedOps};
 use crate::spec::streams;
 use std::sync::Arc;
@@ -10,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use zabsim_client::{Client, Port};
 use zabsim_random::Stream;
 use zabsim_types::ProcessId;
+use zabsim_types::release::Release;
 
 /// The program of a client process. It is called once, when the process starts.
 pub type Program = Box<dyn FnOnce(ProgramContext) -> BoxFuture + Send>;

@@ -33,7 +33,7 @@ pub struct ServerStatus {
 
 impl ServerStatus {
     /// The version that simulated servers report.
-    pub const VERSION: &str = "3.9.5-zabsim, built on 2026-02-11 20:18 UTC";
+    pub const VERSION: &str = "3.10.0-zabsim, built on 2026-11-10 16:53 UTC";
 
     /// The response to most four-letter words while a server has no quorum.
     pub const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requests\n";

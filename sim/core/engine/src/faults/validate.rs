@@ -498,6 +498,7 @@ impl Scope<'_> {
                 | Field::Programs(_)
                 | Field::Micros(_)
                 | Field::Millis(_)
+                | Field::MaybeMillis(_)
                 | Field::Flag(_)
                 | Field::Unsynced(_)
                 | Field::File(None)

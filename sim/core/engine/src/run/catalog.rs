@@ -22,6 +22,10 @@ const SIMULATOR_MARKS: &[(&str, &str)] = &[
         "A client's request exceeded the frame size limit.",
     ),
     (
+        "delete-container-refused",
+        "A server disconnected a client that sent `deleteContainer`.",
+    ),
+    (
         "reading-stopped",
         "A server with too many pending requests stopped reading from a client.",
     ),

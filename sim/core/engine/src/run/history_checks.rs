@@ -12,6 +12,7 @@ use zabsim_guarantees::{
     CommittedLog, Options, Settings, Staleness, Start, diagnose_run, name_changes,
 };
 use zabsim_types::api_log::ApiLog;
+use zabsim_types::release::Release;
 use zabsim_types::run::{CheckReport, Class, Finding};
 use zabsim_types::{Id, Time, diagnosis};
 
@@ -36,8 +37,10 @@ fn staleness_bound_us(plan: &Plan) -> u64 {
 }
 
 /// Converts the servers' settings to those of the reference model.
-fn model_settings(plan: &Plan) -> Settings {
+fn model_settings(run: &Inspector<'_>) -> Settings {
+    let plan = run.plan;
     let zabsim_server::Rules {
+        release,
         extended_types,
         enforce_quota,
         first_configuration,
@@ -58,7 +61,13 @@ fn model_settings(plan: &Plan) -> Settings {
     // A real ensemble publishes its members even if reconfiguration is disabled.
     let is_real_ensemble = plan.ensemble.real_servers.is_some() && plan.ensemble.servers() > 1;
     let fixed_members = is_real_ensemble.then(|| plan.first_members().into());
+    let defaults = Settings::of_releases(match (&plan.ensemble.real_servers, run.hosts) {
+        (Some(_), Some(hosts)) => Release::candidates(hosts.server_releases().iter().copied()),
+        (Some(_), None) => Release::candidates([None]),
+        (None, _) => vec![release],
+    });
     Settings {
+        releases: defaults.releases,
         extended_types,
         enforce_quota,
         reconfig_enabled: first_configuration.is_some(),
@@ -68,7 +77,7 @@ fn model_settings(plan: &Plan) -> Settings {
         max_frame: frame_bytes_max,
         first_sequence,
         first_version,
-        unused_container_ms,
+        unused_container_ms: unused_container_ms.unwrap_or(defaults.unused_container_ms),
         local_sessions: plan.ensemble.local_sessions,
         upgrade_local_sessions: plan.ensemble.upgrade_local_sessions,
     }
@@ -90,7 +99,7 @@ pub(super) fn check_options(run: &Inspector<'_>, ending: &Ending) -> Options {
             bound_ms: staleness_bound_us(run.plan).div_ceil(1_000),
             unrest: run.faults.disrupted_periods(run.now, run.clients),
         }),
-        settings: model_settings(run.plan),
+        settings: model_settings(run),
         identities: vec![Id::new("ip", zabsim_server::CLIENT_ADDRESS)],
         unaware: run.clients.unaware(run.now, run.recorder),
         own_writes_first: run.plan.ensemble.real_servers.is_none(),

@@ -16,6 +16,7 @@ use zabsim_guarantees::Options;
 use zabsim_types::HistoryEvent;
 use zabsim_types::facts::facts_of;
 use zabsim_types::recording::ProgramLane;
+use zabsim_types::release::Release;
 use zabsim_types::run::{Finding, RUN_SCHEMA, Reached, RunReport, TimelineEntry, Verdict};
 
 /// Performs the end-of-run checks and builds the report. `started` is the real time at which the
@@ -93,6 +94,7 @@ pub(super) fn conclude(
     let mut report = RunReport::default();
     report.schema = RUN_SCHEMA;
     report.version = env!("CARGO_PKG_VERSION").to_string();
+    report.latest_zookeeper = Some(Release::LATEST);
     report.seed = format!("{seed:#018x}");
     report.reproduce = format!(
         "cargo run --release -- run {} --seed {}",

@@ -9,12 +9,12 @@ use super::Simulator;
 use crate::environment::event_queue::Queue;
 use crate::environment::host_event::{HostOrder, NetworkOrder};
 use crate::environment::network::Item;
-use crate::environment::release::Release;
 use crate::environment::server_process::ServerProcess;
 use crate::spec::{Plan, PodSettings};
 use std::any::Any;
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
+use zabsim_types::release::Release;
 
 /// The state of a run's hosts. The simulator owns it, and its driver recovers the concrete type.
 pub trait HostSet: Any + Pods {
@@ -59,8 +59,8 @@ pub trait HostSet: Any + Pods {
 
     // Real servers.
 
-    /// Returns the oldest release among the real servers, or `None` if it is unknown.
-    fn server_release(&self) -> Option<Release>;
+    /// Returns the release of each version that a real server runs. `None` is an unknown one.
+    fn server_releases(&self) -> &[Option<Release>];
 
     /// Whether a server that is up receives what arrives on the client link `link`.
     fn accepts_client(&self, server: usize, link: u32) -> bool;

@@ -23,6 +23,8 @@ pub enum Field<'a> {
     Micros(&'a mut u64),
     /// A duration in whole milliseconds, up to an hour.
     Millis(&'a mut u32),
+    /// Like `Millis`, but it can be zero, and `None` selects a default.
+    MaybeMillis(&'a mut Option<u32>),
     /// The minimum and maximum of a random duration, in microseconds.
     Range(&'a mut (u64, u64)),
     /// An integer and its allowed range.
@@ -68,6 +70,7 @@ impl Field<'_> {
             (Field::Programs(to), Field::Programs(from)) => set(*to, from),
             (Field::Micros(to), Field::Micros(from)) => set(*to, from),
             (Field::Millis(to), Field::Millis(from)) => set(*to, from),
+            (Field::MaybeMillis(to), Field::MaybeMillis(from)) => set(*to, from),
             (Field::Range(to), Field::Range(from)) => set(*to, from),
             (Field::Flag(to), Field::Flag(from)) => set(*to, from),
             (Field::Unsynced(to), Field::Unsynced(from)) => set(*to, from),

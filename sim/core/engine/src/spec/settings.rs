@@ -56,8 +56,9 @@ pub const SETTINGS: &[Setting] = settings! {
         "heartbeat interval, and the unit of `init_limit` and `sync_limit`";
     "sweep_interval" |plan| Millis(&mut plan.ensemble.sweep_interval_ms),
         "interval at which the leader removes empty containers and expired TTL nodes";
-    "unused_container" |plan| Millis(&mut plan.ensemble.rules.unused_container_ms),
-        "age at which a container that never had a child is removed; default: never" like r#""5m""#;
+    "unused_container" |plan| MaybeMillis(&mut plan.ensemble.rules.unused_container_ms),
+        "age at which a container that never had a child is removed, or 0s for never; default: 5m \
+         since ZooKeeper 3.10" like r#""5m""#;
     "init_limit" |plan| Number(&mut plan.ensemble.init_limit, 1..=LIMIT_TICKS_MAX as i64),
         "ticks that a learner may take to connect and synchronize";
     "sync_limit" |plan| Number(&mut plan.ensemble.sync_limit, 1..=LIMIT_TICKS_MAX as i64),

@@ -16,6 +16,7 @@
 
 use super::Preparing;
 use zabsim_collections::{CompactCollect, SortedMap};
+use zabsim_types::release::Change;
 use zabsim_types::{Data, ErrorCode, ZPath, parent_of};
 
 /// The root of the quota nodes. Its subtree mirrors the paths that have quotas.
@@ -103,6 +104,27 @@ impl QuotaValues {
         )
     }
 
+    /// Whether ZooKeeper accepts `data` for a limits or stats node.
+    fn is_valid(data: &Data) -> bool {
+        let Some(bytes) = data else {
+            return false;
+        };
+        let text = String::from_utf8_lossy(bytes);
+        let mut pairs = text
+            .split([',', ';'])
+            .filter(|pair| !pair.is_empty())
+            .peekable();
+        // In Java, a leading separator yields an empty pair, unless nothing else follows.
+        if text.starts_with([',', ';']) && pairs.peek().is_some() {
+            return false;
+        }
+        pairs.all(|pair| {
+            let fields = Vec::from_iter(pair.trim_end_matches('=').split('='));
+            matches!(fields[..], [name, number, ..]
+                if !name.is_empty() && (number.is_empty() || number.parse::<i64>().is_ok()))
+        })
+    }
+
     fn get(&self, name: &str) -> i64 {
         self.0.get(name).copied().unwrap_or(-1)
     }
@@ -153,6 +175,22 @@ impl Preparing<'_> {
             at = parent_of(path);
         }
         None
+    }
+
+    /// Rejects malformed data for a limits or stats node, and such a node for the empty path.
+    pub(super) fn validate_quota(&self, path: &str, data: &Data) -> Result<(), ErrorCode> {
+        let Some(below) = path
+            .strip_prefix(QUOTA_NODE)
+            .and_then(|rest| rest.strip_prefix('/'))
+        else {
+            return Ok(());
+        };
+        let is_checked = matches!(below.rsplit('/').next(), Some(LIMITS | STATS))
+            && self.rules.release.has(Change::ValidatesQuotas);
+        match !is_checked || below.contains('/') && QuotaValues::is_valid(data) {
+            true => Ok(()),
+            false => Err(ErrorCode::BadArguments),
+        }
     }
 
     /// Checks that adding `delta` at `path` stays within the hard limits.

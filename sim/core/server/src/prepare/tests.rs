@@ -295,7 +295,7 @@ fn set_data_and_check_validate_the_path_first() {
     );
 }
 
-/// As in ZooKeeper 3.9.5, a version that has wrapped to −1 matches only the wildcard.
+/// A version skips −1. If an earlier release has left it there, it matches only the wildcard.
 #[test]
 fn a_node_version_wraps_around_on_overflow() {
     let mut b = Fixture::new();
@@ -324,7 +324,7 @@ fn a_node_version_wraps_around_on_overflow() {
     assert_eq!(update_from_version(3, 3), Ok(4));
     assert_eq!(update_from_version(3, -2), Err(ErrorCode::BadVersion));
     assert_eq!(update_from_version(i32::MAX, i32::MAX), Ok(i32::MIN));
-    assert_eq!(update_from_version(-2, -2), Ok(-1));
+    assert_eq!(update_from_version(-2, -2), Ok(0));
     assert_eq!(update_from_version(-1, -1), Ok(0));
     assert_eq!(update_from_version(-1, 0), Err(ErrorCode::BadVersion));
 }

@@ -28,6 +28,7 @@ use crate::{ConnId, Effect, Note, Rules};
 use std::collections::VecDeque;
 use zab::{InjectedBugs, SyncId, Time};
 use zabsim_collections::{SortedMap, SortedSet};
+use zabsim_types::release::Change;
 use zabsim_types::{
     ClientFrame, ConnectReply, ConnectRequest, ErrorCode, NamedWatches, Op, ServerFrame, ServerId,
     SessionId, Xid, ZPath, Zxid,
@@ -355,6 +356,21 @@ impl Service {
                 if !fits(&op, self.config.rules.frame_bytes_max) =>
             {
                 out.note(Note::Mark("frame-too-long"));
+                self.close_client(id, out);
+            }
+            (
+                State::Established,
+                ClientFrame::Request {
+                    op: Op::DeleteContainer { .. },
+                    ..
+                },
+            ) if self
+                .config
+                .rules
+                .release
+                .has(Change::RejectsDeleteContainer) =>
+            {
+                out.note(Note::Mark("delete-container-refused"));
                 self.close_client(id, out);
             }
             (State::Established, frame) => {

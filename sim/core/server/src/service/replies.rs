@@ -22,6 +22,7 @@ use crate::{ConnId, Note, Stage};
 use std::collections::VecDeque;
 use zab::SyncId;
 use zabsim_types::access::AccessControl;
+use zabsim_types::release::{Change, MULTI_READ_BYTES_MAX, MULTI_READ_OPS_MAX, Release};
 use zabsim_types::{
     ClientFrame, ErrorCode, NamedWatches, Op, OpResult, Perms, Reply, ServerFrame, SessionId, Stat,
     SyncMode, WatchEvent, WatchKind, Xid, ZPath, Zxid,
@@ -229,13 +230,20 @@ impl Service {
         };
         while let Some(pending) = conn.take_next(self.config.zab.bugs) {
             self.clients.queued_requests -= 1;
+            let reader = Reader {
+                conn: id,
+                session: conn.session,
+                ids: &conn.ids,
+                access: self.access,
+                release: self.config.rules.release,
+            };
             let reply = match pending {
                 Pending::Write { .. } | Pending::Held { .. } => {
                     unreachable!("a write completes only with its transaction")
                 }
                 Pending::Ping => ServerFrame::Pong { zxid },
                 Pending::SetWatches(set) => {
-                    set_watches(db, &mut self.clients.watches, id, &set, out);
+                    set_watches(db, &mut self.clients.watches, &reader, &set, out);
                     ServerFrame::WatchesSet { zxid }
                 }
                 Pending::Sync { xid, path, .. } => ServerFrame::Reply {
@@ -268,12 +276,6 @@ impl Service {
                     return;
                 }
                 Pending::Read { xid, op } => {
-                    let reader = Reader {
-                        conn: id,
-                        session: conn.session,
-                        ids: &conn.ids,
-                        access: self.access,
-                    };
                     let result = read(db, &mut self.clients.watches, &reader, &op);
                     let bare_check = matches!(op, Op::Check { .. });
                     send_frame(id, ServerFrame::Reply { xid, zxid, result }, out);
@@ -468,6 +470,8 @@ struct Reader<'a> {
     session: SessionId,
     ids: &'a Identities,
     access: AccessControl,
+    /// The release that the server follows.
+    release: Release,
 }
 
 impl Reader<'_> {
@@ -573,12 +577,29 @@ fn read(db: &Database, watches: &mut Watches, reader: &Reader<'_>, op: &Op) -> O
             if !ops.iter().all(readable) {
                 return Err(ErrorCode::MarshallingError);
             }
+            let is_limited = reader.release.has(Change::LimitsMultiRead);
+            if is_limited && ops.len() > MULTI_READ_OPS_MAX {
+                return Err(ErrorCode::BadArguments);
+            }
             // A multiRead ignores watch flags.
             let mut unwatched = Watches::default();
-            let results = ops.iter().map(|op| read(db, &mut unwatched, reader, op));
-            Ok(Reply::MultiRead {
-                results: results.collect(),
-            })
+            let (mut results, mut bytes) = (Vec::with_capacity(ops.len()), 0);
+            for op in ops {
+                let result = read(db, &mut unwatched, reader, op);
+                match &result {
+                    Ok(Reply::Data { stat, .. }) => bytes += stat.data_length as usize,
+                    Ok(Reply::Children { names, .. }) => {
+                        let units = names.iter().flat_map(|name| name.encode_utf16());
+                        bytes += 4 * names.len() + units.count();
+                    }
+                    _ => {}
+                }
+                if is_limited && bytes > MULTI_READ_BYTES_MAX {
+                    return Err(ErrorCode::BadArguments);
+                }
+                results.push(result);
+            }
+            Ok(Reply::MultiRead { results })
         }
         // A check outside a multi never enters the write path (ZOOKEEPER-2623).
         Op::Check { .. } => Err(ErrorCode::Unimplemented),
@@ -594,11 +615,17 @@ fn read(db: &Database, watches: &mut Watches, reader: &Reader<'_>, op: &Op) -> O
 fn set_watches(
     db: &Database,
     watches: &mut Watches,
-    conn: ConnId,
+    reader: &Reader<'_>,
     set: &NamedWatches,
     out: &mut Out<'_>,
 ) {
+    let conn = reader.conn;
     let send_missed_event = |kind, path: &ZPath, out: &mut Out<'_>| {
+        if reader.release.has(Change::HidesUnreadableCatchUp)
+            && matches!(reader.node(db, path), Err(ErrorCode::NoAuth))
+        {
+            return;
+        }
         let path = path.clone();
         let event = WatchEvent { kind, path };
         send_frame(conn, ServerFrame::Event { zxid: None, event }, out);

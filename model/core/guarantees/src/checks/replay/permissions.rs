@@ -167,15 +167,35 @@ pub fn could_return(
     would_return(ids_min) || (ids_min != ids_max && would_return(ids_max))
 }
 
-/// Chooses among the identities and ACL versions that could have applied to the write `call`, so
-/// that its result satisfies `is_expected`. If no choice does, returns the confirmed identities
-/// with the current ACLs. Does not change the tree.
+/// Chooses among the identities, ACL versions and releases that could have applied to the write
+/// `call`, so that its result satisfies `is_expected`. If no choice does, returns the confirmed
+/// identities with the current ACLs. Sets the model's release, but does not change the tree.
 pub(crate) fn choose_rights<'h>(
     model: &mut Model,
     history: &'h History<'_>,
     call: &Call<'_>,
     stamp: Stamp,
     is_expected: impl Fn(&OpResult) -> bool,
+) -> AccessContext<'h> {
+    if model.settings().releases.len() > 1 {
+        for release in model.settings().releases.clone() {
+            model.release = release;
+            let rights = choose_in_release(model, history, call, stamp, &is_expected);
+            if is_expected(&model.probe_as(call.op(), stamp, rights)) {
+                return rights;
+            }
+        }
+    }
+    choose_in_release(model, history, call, stamp, &is_expected)
+}
+
+/// Like [`choose_rights`], for the model's current release.
+fn choose_in_release<'h>(
+    model: &mut Model,
+    history: &'h History<'_>,
+    call: &Call<'_>,
+    stamp: Stamp,
+    is_expected: &dyn Fn(&OpResult) -> bool,
 ) -> AccessContext<'h> {
     let (ids_min, ids_max) = history.identities(call);
     let current_rights = AccessContext {

@@ -29,6 +29,9 @@
 //! by a deletion. External clients, which use their own client library, list their watches in one
 //! or more `SetWatches` requests. They have only the listed watches on the new connection.
 //!
+//! Since ZooKeeper 3.9.6, a client that may not read the node at `s` gets no catch-up event except
+//! Deleted. Its watch is silently consumed.
+//!
 //! # Other rules
 //!
 //! - A persistent watch (`addWatch`) reports every change to its node, in order. A recursive one

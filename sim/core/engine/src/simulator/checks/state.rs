@@ -167,7 +167,7 @@ impl StepChecks {
 fn service_facts(plan: &Plan) -> ServiceFacts {
     let mut service = ServiceFacts::default();
     service.sweep_interval_ms = plan.ensemble.sweep_interval_ms;
-    service.unused_container_ms = plan.ensemble.rules.unused_container_ms;
+    service.unused_container_ms = plan.ensemble.rules.unused_container_age_ms();
     service.local_sessions = plan.ensemble.local_sessions;
     service.upgrade_local_sessions = plan.ensemble.upgrade_local_sessions;
     service.connections_max = plan.ensemble.rules.connections_max;

@@ -100,7 +100,8 @@ impl Simulator {
             stream: Stream::new(self.seed, streams::WORKLOAD, client as u64),
             stopping: self.clients.stopping.clone(),
             scripted: self.clients.scripted.clone(),
-            release: self.hosts.as_ref().and_then(|hosts| hosts.server_release()),
+            release: (self.hosts.as_ref())
+                .and_then(|hosts| hosts.server_releases().iter().flatten().copied().min()),
         };
         self.spawn(client, program(context));
     }

@@ -91,9 +91,12 @@ fn an_unused_container_is_removed_after_its_limit() {
     let mut b = Fixture::new();
     b.create("/c", CreateMode::Container);
     b.apply_all();
-    b.now = ms(300_001);
+    b.now = ms(300_000);
     assert_eq!(sweep(&mut b, "/c"), TxnBody::Error(ErrorCode::BadVersion));
-    b.rules.unused_container_ms = 300_000;
+    b.now = ms(300_001);
+    b.rules.unused_container_ms = Some(0);
+    assert_eq!(sweep(&mut b, "/c"), TxnBody::Error(ErrorCode::BadVersion));
+    b.rules.unused_container_ms = None;
     assert!(matches!(sweep(&mut b, "/c"), TxnBody::Delete { .. }));
 }
 

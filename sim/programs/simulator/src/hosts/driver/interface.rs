@@ -5,13 +5,13 @@ use crate::hosts::Hosts;
 use zabsim_engine::environment::event_queue::Queue;
 use zabsim_engine::environment::host_event::{HostOrder, NetworkOrder};
 use zabsim_engine::environment::network::Item;
-use zabsim_engine::environment::release::Release;
 use zabsim_engine::environment::server_process::ServerProcess;
 use zabsim_engine::simulator::Simulator;
 use zabsim_engine::simulator::host_interface::{HostDriver, HostSet, Pods};
 use zabsim_engine::spec::{Plan, PodSettings};
 use zabsim_types::Time;
 use zabsim_types::cause::Diagnosis;
+use zabsim_types::release::Release;
 
 impl HostSet for Hosts {
     fn driver(&self) -> &'static dyn HostDriver {
@@ -59,8 +59,8 @@ impl HostSet for Hosts {
         Hosts::is_aiming(self)
     }
 
-    fn server_release(&self) -> Option<Release> {
-        Hosts::server_release(self)
+    fn server_releases(&self) -> &[Option<Release>] {
+        &self.ensemble.releases
     }
 
     fn accepts_client(&self, server: usize, link: u32) -> bool {

@@ -5,6 +5,7 @@ use super::class_archive::{self, RunOnce};
 use super::members;
 use super::placeholders::{placeholders, uses_own_directory};
 use super::release::{executable, resolve_class_path};
+use super::versions::release_of_class_path;
 use crate::hosts::host::Host;
 use crate::hosts::launch::{
     HOST_DIRECTORY, command, expand, files, image, new_host, relocate, select_version,
@@ -18,6 +19,7 @@ use std::{env, fs, io};
 use zabsim_engine::spec::{Plan, ProcessSettings, RealServerSettings, Relocation, streams};
 use zabsim_machine::Stream;
 use zabsim_types::access::OPTIONAL_PROVIDERS;
+use zabsim_types::release::Release;
 use zabsim_types::{Error, error};
 
 /// Creates the servers' hosts below `root`, each with its configuration and versions. `run`
@@ -334,11 +336,12 @@ fn java_command(plan: &Plan, class_path: &str) -> Vec<String> {
             "-Dznode.container.checkIntervalMs={}",
             ensemble.sweep_interval_ms
         ),
-        format!(
-            "-Dznode.container.maxNeverUsedIntervalMs={}",
-            rules.unused_container_ms
-        ),
     ]);
+    // A known default is passed too, so that the commands of saved runs stay the same.
+    let release =
+        release_of_class_path(class_path).filter(|release| !release.is_newer_than_known());
+    let unused_ms = (rules.unused_container_ms).or(release.map(Release::unused_container_ms));
+    argv.extend(unused_ms.map(|ms| format!("-Dznode.container.maxNeverUsedIntervalMs={ms}")));
     let rest = [
         "-cp",
         class_path,

@@ -32,10 +32,11 @@ pub(crate) use log_files::LogFiles;
 pub(crate) use members::configuration_of;
 pub(crate) use release::executables;
 pub use release::find_servers;
+pub use versions::server_releases;
 pub(crate) use warm_up::warm_up_requests;
 
 use zabsim_collections::Lookup;
-use zabsim_engine::environment::release::Release;
+use zabsim_types::release::Release;
 use zabsim_types::run::Finding;
 use zabsim_types::{Time, Zxid};
 use zabsim_wire::{ClientConnection, QuorumStream};
@@ -46,8 +47,8 @@ pub(crate) struct Observer {
     /// The first mistake in the servers' pods that the run has revealed, with its time.
     pub(crate) pod_violation: Option<(zabsim_types::Time, zabsim_types::cause::Diagnosis)>,
     pub(crate) servers: Vec<ObservedServer>,
-    /// The oldest release that any server runs at any time, or `None` if none is known.
-    release: Option<Release>,
+    /// The release of each version that any server runs at any time. `None` is an unknown one.
+    pub(crate) releases: Vec<Option<Release>>,
     ports: quorum_streams::ZabPorts,
     /// The proposals and commits in the leaders' packets.
     pub(crate) log: log::ObservedLog,

@@ -3,13 +3,12 @@
 
 use super::configuration::server_hosts;
 use super::quorum_streams::ZabPorts;
-use super::versions::oldest_release;
+use super::versions::server_releases;
 use super::{LogFiles, ObservedServer, RunOnce};
 use crate::hosts::{HostResources, Hosts};
 use std::collections::BTreeMap;
 use std::io;
 use zabsim_collections::CompactCollect;
-use zabsim_engine::environment::release::Release;
 use zabsim_engine::simulator::servers::Servers;
 use zabsim_engine::spec::{Plan, RealServerSettings};
 use zabsim_model::CommittedTxn;
@@ -20,11 +19,6 @@ use zabsim_types::{Error, Zxid, error};
 impl Hosts {
     pub(crate) fn observed(&mut self, server: usize) -> &mut ObservedServer {
         &mut self.ensemble.servers[server]
-    }
-
-    /// Returns the oldest release of the real servers, or `None` if none is known.
-    pub(crate) fn server_release(&self) -> Option<Release> {
-        self.ensemble.release
     }
 
     /// Creates the hosts of a run with real servers. `run` executes a training run if the JVM's
@@ -38,7 +32,7 @@ impl Hosts {
     ) -> Result<Hosts, Error> {
         let mut hosts = Hosts::new(plan, seed, resources)?;
         hosts.ensemble.ports = ZabPorts::of(spec);
-        hosts.ensemble.release = oldest_release(spec);
+        hosts.ensemble.releases = server_releases(spec);
         let machines = server_hosts(plan, spec, seed, hosts.directory.path(), run);
         let machines = machines.map_err(|failure| error!("cannot be started: {failure}"))?;
         if let ([(only, _)], true) = (&machines[..], spec.speaks_zab) {

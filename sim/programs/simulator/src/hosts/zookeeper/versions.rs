@@ -8,28 +8,38 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::{env, fs};
-use zabsim_engine::environment::release::Release;
 use zabsim_engine::spec::{ProcessSettings, RealServerSettings};
+use zabsim_types::release::Release;
 
-/// Returns the oldest release that any server runs at any time, or `None` if none is known.
-pub(super) fn oldest_release(settings: &RealServerSettings) -> Option<Release> {
-    let versions = settings.all_versions();
-    versions.iter().filter_map(release_of).min()
+/// Returns the release of each version that any server runs at any time. `None` is an unknown one.
+pub fn server_releases(settings: &RealServerSettings) -> Vec<Option<Release>> {
+    settings.all_versions().iter().map(release_of).collect()
 }
 
 fn release_of(settings: &ProcessSettings) -> Option<Release> {
     static IMAGES: Mutex<BTreeMap<String, Option<Release>>> = Mutex::new(BTreeMap::new());
     if let Some(home) = &settings.zookeeper {
         let class_path = resolve_class_path(home, &env::current_dir().ok()?).ok()?;
-        // Java loads each class from the first entry that has it.
-        return class_path.split(':').find_map(release_of_entry);
+        return release_of_class_path(&class_path);
     }
-    settings.image.as_ref()?;
+    if settings.image.is_none() {
+        let is_option = |word: &String| ["-cp", "-classpath", "--class-path"].contains(&&**word);
+        let words = settings.command();
+        let class_path = words.get(words.iter().position(is_option)? + 1)?;
+        let values = placeholders(&env::current_dir().ok()?, 0);
+        return release_of_class_path(&expand(class_path, &values));
+    }
     let values = placeholders(Path::new(""), 0);
     let (image, _) = image::resolve(settings, &|text| expand(text, &values)).ok()?;
     let mut images = IMAGES.lock().unwrap_or_else(PoisonError::into_inner);
     let known = images.entry(image.id.clone());
     *known.or_insert_with(|| oldest_below(&image.root))
+}
+
+/// Returns the first release on a class path, because Java loads each class from the first entry
+/// that has it.
+pub(super) fn release_of_class_path(class_path: &str) -> Option<Release> {
+    class_path.split(':').find_map(release_of_entry)
 }
 
 /// Returns the release of one entry of a class path. Debian's JAR is a link to a versioned name.

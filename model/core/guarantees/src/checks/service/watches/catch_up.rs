@@ -8,7 +8,8 @@
 use super::client::{Client, Due, Key, Kind, Watch, keys_of};
 use super::{Scan, Visibility};
 use crate::reference::WatchList;
-use zabsim_types::{HistoryEvent, WatchEvent, WatchKind, Zxid, diagnosis};
+use zabsim_types::release::Change;
+use zabsim_types::{HistoryEvent, ProcessId, WatchEvent, WatchKind, Zxid, diagnosis};
 
 impl<'a> Scan<'_, 'a> {
     /// Records the catch-up event `watch_event` from `history_event`, and consumes the matching
@@ -67,6 +68,7 @@ impl<'a> Scan<'_, 'a> {
         let zxids = (relative_zxid, server_zxid);
         for (key, watch, kind) in std::mem::take(&mut client.catch_up_events) {
             let expected = self.expected_catch_up(key, &watch, relative_zxid, server_zxid);
+            let expected = self.unless_hidden(expected, key, server_zxid, client.process);
             if expected != Some(kind) {
                 self.report_wrong_catch_up((key, &watch), (kind, expected), zxids, history_event);
             }
@@ -82,6 +84,46 @@ impl<'a> Scan<'_, 'a> {
         for (key, watch) in active_watches {
             self.restore_watch(client, (key, watch), zxids, history_event);
         }
+    }
+
+    /// Whether a server at `server_zxid` sends `process` the catch-up event `kind` for `key`.
+    fn catch_up_visibility(
+        &self,
+        kind: WatchKind,
+        key: Key,
+        server_zxid: Zxid,
+        process: ProcessId,
+    ) -> Visibility {
+        let (history, settings) = (self.history, self.replay.tree.settings());
+        let acls = &self.replay.triggers[key.1 as usize].1.acls;
+        let Some((_, acl)) = acls[..acls.partition_point(|(zxid, _)| *zxid <= server_zxid)].last()
+        else {
+            return Visibility::Yes;
+        };
+        if kind == WatchKind::NodeDeleted
+            || !settings.may_have(Change::HidesUnreadableCatchUp)
+            || history.may_read(acl, history.identities_without_auth(process))
+        {
+            Visibility::Yes
+        } else if settings.may_lack(Change::HidesUnreadableCatchUp)
+            || history.may_read(acl, history.all_identities(process))
+        {
+            Visibility::Maybe
+        } else {
+            Visibility::No
+        }
+    }
+
+    /// Returns the catch-up event `expected`, unless the server must hide it from `process`.
+    pub(super) fn unless_hidden(
+        &self,
+        expected: Option<WatchKind>,
+        key: Key,
+        server_zxid: Zxid,
+        process: ProcessId,
+    ) -> Option<WatchKind> {
+        let visibility = |kind| self.catch_up_visibility(kind, key, server_zxid, process);
+        expected.filter(|kind| visibility(*kind) != Visibility::No)
     }
 
     /// Reports that a restored watch got the catch-up event `kind` instead of `expected`.
@@ -160,6 +202,10 @@ impl<'a> Scan<'_, 'a> {
             return;
         }
         if let Some(kind) = self.expected_catch_up(key, &watch, relative_zxid, server_zxid) {
+            if self.catch_up_visibility(kind, key, server_zxid, client.process) != Visibility::Yes {
+                client.silently_consumed.insert(key, false);
+                return;
+            }
             let about = self.evidence_positions(watch.set_at, None);
             self.finding
                 .fail_with_events(history_event.time, &about, || {

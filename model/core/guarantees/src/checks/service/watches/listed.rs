@@ -158,6 +158,7 @@ impl<'a> Scan<'_, 'a> {
                 let key = (kind, path_index);
                 let expected = self.expected_catch_up(key, &watch, zxids.0, zxids.1);
                 let expected = expected.or_else(|| self.initial_catch_up(key, &watch, zxids));
+                let expected = self.unless_hidden(expected, key, zxids.1, client.process);
                 match event {
                     Some(_) if event == expected => {}
                     // ZooKeeper 3.4 has no configuration node.
