@@ -193,10 +193,11 @@ fn retarget_programs(out: &mut Scenario) {
             programs.retain(|name| seen.insert(name.clone()));
         }
     }
-    let programs = out.programs.clone();
+    let (programs, has_clients) = (out.programs.clone(), out.plan.clients > 0);
     let is_invalid = |fault: &Fault| {
-        all.is_empty() && matches!(fault.action, Action::Program { .. })
-            || validate_fault_hosts(fault, &programs).is_err()
+        all.is_empty()
+            && matches!(&fault.action, Action::Program { programs, .. } if programs.is_empty())
+            || validate_fault_hosts(fault, &programs, has_clients).is_err()
     };
     while let Some(at) = out.plan.faults.iter().position(is_invalid) {
         *out = without_faults(out, at..at + 1);

@@ -357,7 +357,7 @@ impl Programs {
             panic!("{error}");
         }
         for fault in &self.setup.0.plan().faults {
-            if let Err(error) = validate_host_targets(&fault.action, &self.specs) {
+            if let Err(error) = validate_host_targets(&fault.action, &self.specs, false) {
                 panic!("{}: {error}", fault.label);
             }
         }

@@ -7,6 +7,7 @@ mod bug_catalog;
 mod check;
 mod check_without_log;
 mod check_znodes;
+mod client_targets;
 mod conformance;
 mod data_directories;
 mod determinism;

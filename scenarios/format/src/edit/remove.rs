@@ -11,6 +11,7 @@ use crate::format::Scenario;
 use std::ops::Range;
 use zabsim_driver::edit::remove_fault;
 use zabsim_simulator::ProgramSpec;
+use zabsim_simulator::spec::HostTarget;
 use zabsim_simulator::spec::renaming::{names_host, rename_hosts, rename_target};
 use zabsim_simulator::spec::{Expectation, Plan, ProgramKind, Target, Trigger};
 use zabsim_types::ServerId;
@@ -93,14 +94,24 @@ pub fn without_clients(scenario: &Scenario, indices: Range<usize>) -> Scenario {
         out.workloads.clear();
     }
     let mut orphans = Vec::new();
+    let has_no_holders = out.plan.clients == 0 && out.programs.is_empty();
     for fault in &mut out.plan.faults {
+        let mut is_lost = false;
         each_client_list(&mut fault.action, &mut |clients| {
             let before = clients.clone();
             remove_and_renumber(clients);
-            if is_orphan(&before, clients) {
-                orphans.push(fault.label.clone());
+            is_lost = is_orphan(&before, clients);
+        });
+        each_target(fault, &mut |target| {
+            if let Target::Hosts(HostTarget::Client(client)) = target {
+                is_lost |= removed(*client);
+                *client = renumbered(*client);
             }
         });
+        let is_holder = |host: &HostTarget| matches!(host, HostTarget::Holder(_));
+        if is_lost || has_no_holders && fault.action.named_hosts().iter().any(is_holder) {
+            orphans.push(fault.label.clone());
+        }
     }
     for orphan in orphans.into_iter().rev() {
         remove_fault(&mut out, &orphan);

@@ -5,6 +5,7 @@ use super::source_locations::{SourceLocations, in_table};
 use super::{Scenario, action, duration_text, host, layers, properties, quoted};
 use std::collections::BTreeSet;
 use std::mem::take;
+use zabsim_simulator::spec::HostTarget;
 use zabsim_simulator::spec::limits::{PROCESSES_MAX, RESTART_US_MIN};
 use zabsim_simulator::spec::{Action, ClaimOptions, PatternBudget, PatternError};
 use zabsim_simulator::{
@@ -123,7 +124,11 @@ pub(super) fn expand_program_names(
         for name in named.iter() {
             match programs.iter().find(|program| program.name == *name) {
                 Some(program) => names.extend(program.names()),
-                None if all.contains(name) => names.push(name.clone()),
+                None if all.contains(name)
+                    || matches!(HostTarget::of_entry(name), HostTarget::Holder(_)) =>
+                {
+                    names.push(name.clone())
+                }
                 None if name == "all" && !all.is_empty() => {
                     let unprotected = programs.iter().filter(|program| !program.host.protected);
                     names.extend(unprotected.flat_map(ProgramSpec::names));
@@ -152,7 +157,7 @@ pub(super) fn expand_program_names(
                 error!("the servers have no second version").hint("add `upgrade` to [server]");
             return Err(locations.error(Some(entry), reason));
         }
-        validate_fault_hosts(fault, programs)
+        validate_fault_hosts(fault, programs, scenario.plan.clients > 0)
             .map_err(|reason| locations.error(Some(entry), reason.to_string().into()))?;
     }
     Ok(())

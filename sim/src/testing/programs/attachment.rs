@@ -53,7 +53,7 @@ impl TestPrograms for Attachment {
     }
 
     fn validate_fault(&self, fault: &Fault) -> Result<(), Error> {
-        validate_fault_hosts(fault, &self.programs).map_err(|error| error!("{error}"))
+        validate_fault_hosts(fault, &self.programs, false).map_err(|error| error!("{error}"))
     }
 
     fn assess(&self, run: ProgramsRun<'_>, result: &mut RunResult) {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use zabsim_driver::Derivable;
 use zabsim_driver::cargo::Case;
 use zabsim_engine::run::RunOutcome;
-use zabsim_engine::spec::{Action, Fault, HostTarget};
+use zabsim_engine::spec::{Fault, HostTarget};
 use zabsim_types::cause::without_copy_number;
 use zabsim_types::text::quoted;
 use zabsim_types::{Error, HistoryKind, Op, ProcessId, Time, error};
@@ -194,7 +194,7 @@ impl Exercise {
 
 /// Returns the names of the processes that the trigger and the action of `fault` select.
 fn named_processes(fault: &Fault) -> Vec<String> {
-    let mut targets = fault.action.host_targets();
+    let mut targets = fault.action.named_hosts();
     if let Some(filter) = fault.trigger.clone().program_filter_mut() {
         targets.extend(
             filter
@@ -202,9 +202,6 @@ fn named_processes(fault: &Fault) -> Vec<String> {
                 .into_iter()
                 .filter_map(|target| target.as_hosts().cloned()),
         );
-    }
-    if let Action::Program { programs, .. } = &fault.action {
-        targets.extend(programs.iter().cloned().map(HostTarget::Program));
     }
     Vec::from_iter(targets.into_iter().filter_map(|target| match target {
         HostTarget::Program(name) | HostTarget::AnyCopy(name) => Some(name),

@@ -52,7 +52,7 @@ fn complexity(target: &Target) -> usize {
         Target::Random(n) => 4 + usize::from(*n),
         Target::Majority => 30,
         Target::All => 31,
-        Target::Hosts(HostTarget::Program(_)) => 0,
+        Target::Hosts(HostTarget::Program(_) | HostTarget::Client(_)) => 0,
         Target::Hosts(_) => 3,
         Target::Several(targets) => 40 + targets.iter().map(|t| 1 + complexity(t)).sum::<usize>(),
     }

@@ -4,7 +4,7 @@ use super::reader::{FormatError, Table, Value};
 use super::target;
 use zabsim_engine::spec::fields::Field;
 use zabsim_engine::spec::settings::Setting;
-use zabsim_engine::spec::{Plan, Target, Unsynced};
+use zabsim_engine::spec::{HostTarget, Plan, Target, Unsynced};
 use zabsim_types::error;
 use zabsim_types::text::{duration as duration_text, quoted};
 
@@ -80,33 +80,38 @@ fn read_groups(value: &Value<'_>) -> Result<Vec<Vec<Target>>, FormatError> {
     }
 }
 
-/// Reads a list of client numbers, or `"any"` as an empty list. Each action defines what an empty
-/// list means.
+/// Reads a client or a list of clients, or `"any"` as an empty list. Each action defines what an
+/// empty list means.
 fn read_clients(value: &Value<'_>) -> Result<Vec<u32>, FormatError> {
-    if value.is_str() {
-        return match value.str()? {
-            "any" => Ok(Vec::new()),
-            other => Err(value.error(error!("invalid client \"{other}\"").hint(
-                "use \"any\" or a list of client numbers, \
-                 such as [1, 3]",
-            ))),
-        };
+    let number = |client: &Value<'_>| {
+        if !client.is_str() {
+            return client.int(1, 10_000);
+        }
+        let name = client.str()?;
+        HostTarget::client_number(name).ok_or_else(|| {
+            client.error(error!("invalid client \"{name}\"").hint(
+                "use \"any\", a name such as \"c1\", or a list of client numbers, such as [1, 3]",
+            ))
+        })
+    };
+    match value.is_str() {
+        true if value.str()? == "any" => Ok(Vec::new()),
+        true => Ok(vec![number(value)?]),
+        false => value.list()?.iter().map(number).collect(),
     }
-    value
-        .list()?
-        .iter()
-        .map(|client| client.int(1, 10_000))
-        .collect()
 }
 
 /// Reads one program name or a list of them. Returns `None` if the value refers to clients instead.
 pub(super) fn programs(value: &Value<'_>) -> Result<Option<Vec<String>>, FormatError> {
-    if value.is_str() {
-        let name = value.str()?;
-        return Ok((name != "any").then(|| vec![name.to_string()]));
-    }
-    let names = value.list()?;
-    if !names.first().is_some_and(Value::is_str) {
+    let names = match value.is_str() {
+        true if value.str()? == "any" => return Ok(None),
+        true => vec![*value],
+        false => value.list()?,
+    };
+    let is_client = |name: &Value<'_>| {
+        !name.is_str() || matches!(target::read(name), Ok(Target::Hosts(HostTarget::Client(_))))
+    };
+    if names.first().is_none_or(is_client) {
         return Ok(None);
     }
     let names = names.iter().map(|name| name.str().map(String::from));

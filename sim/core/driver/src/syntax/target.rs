@@ -37,6 +37,7 @@ pub const TARGETS: &[(&str, &str)] = &[
         "in a partition: every server that no other group names",
     ),
     ("random-N", "N random servers"),
+    ("cN", "the built-in client with that number: c1, c2, …"),
     (
         "NAME",
         "all copies of a program, or one copy; write program:NAME if another target has that name",
@@ -44,7 +45,7 @@ pub const TARGETS: &[(&str, &str)] = &[
     ("any:NAME", "one random copy of a program"),
     (
         "holder:CLAIM",
-        "the programs that currently hold this claim",
+        "the programs and built-in clients that currently hold this claim, lock or leadership",
     ),
     ("programs", "every program"),
     (
@@ -67,7 +68,11 @@ pub fn read(value: &Value<'_>) -> Result<Target, FormatError> {
         let is_known = value.is_in_script() || value.hosts().any(|host| host == name);
         is_known.then(|| HostTarget::Program(name.into()).into())
     };
-    let find = |text| parse(text).or_else(|| program(text));
+    // A program may have the name of a client.
+    let find = |text| match HostTarget::client_number(text) {
+        Some(_) => program(text).or_else(|| parse(text)),
+        None => parse(text).or_else(|| program(text)),
+    };
     find(text)
         .or_else(|| find(value.alias(text)?))
         .ok_or_else(|| {
@@ -143,7 +148,11 @@ pub fn write(target: &Target) -> String {
         Target::Rest => "\"rest\"".into(),
         Target::Random(n) => format!("\"random-{n}\""),
         Target::Several(targets) => write_list(targets),
-        Target::Hosts(HostTarget::Program(name)) if parse(name).is_none() => quoted(name),
+        Target::Hosts(HostTarget::Program(name))
+            if parse(name).is_none() || HostTarget::client_number(name).is_some() =>
+        {
+            quoted(name)
+        }
         Target::Hosts(hosts) => quoted(&hosts.to_string()),
     }
 }

@@ -12,7 +12,7 @@ use super::aimed::check_site;
 use super::pattern::{DISK_OPS, FILE_PREFIXES, MESSAGES, NOTES, PROGRAM_DISK_OPS};
 use crate::spec::fields::Field;
 use crate::spec::limits::FLAP_CYCLES_MAX;
-use crate::spec::{Action, EventPattern, Fault, Plan, Target, Trigger};
+use crate::spec::{Action, EventPattern, Fault, HostTarget, Plan, Target, Trigger};
 use configuration::{check_ensemble, check_environment, check_settings};
 use rules::{AllowedTargets, CheckResult, Scope, check_range, require};
 use zabsim_collections::Lookup;
@@ -408,6 +408,9 @@ impl Scope<'_> {
         let (voters, observers) = (ensemble.voters, ensemble.observers);
         let servers = ensemble.servers() as u8;
         match target {
+            Target::Hosts(HostTarget::Client(client)) if context.programs => {
+                self.check_client(*client)
+            }
             Target::Hosts(_) => require(
                 context.programs,
                 || "only `disk` and `site` events can be filtered by programs",

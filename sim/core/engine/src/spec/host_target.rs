@@ -1,5 +1,5 @@
 //! Fault targets that select hosts, the simulated machines on which the copies of unmodified
-//! programs run.
+//! programs and the built-in clients run.
 
 use super::fields::Field;
 use super::{Action, EventPattern, Target, Trigger};
@@ -14,21 +14,45 @@ pub enum HostTarget {
     Program(String),
     /// One random copy of the program with this name.
     AnyCopy(String),
-    /// The programs that currently claim to hold this resource, such as a lock or leadership.
+    /// The programs and built-in clients that currently claim to hold this resource, such as a lock
+    /// or leadership.
     Holder(String),
     /// All programs.
     Programs,
     /// All ZooKeeper servers, and no program.
     Servers,
+    /// The built-in client with this number, from 1.
+    Client(u32),
 }
 
 impl HostTarget {
+    /// Returns the number in the name that timelines print for a client, such as `c1`.
+    #[doc(hidden)]
+    pub fn client_number(name: &str) -> Option<u32> {
+        let digits = name
+            .strip_prefix('c')
+            .filter(|digits| !digits.starts_with(['0', '+']));
+        digits?.parse().ok()
+    }
+
+    /// Returns the target for an entry of `programs` in [`Action::Program`], which is a name or
+    /// `holder:CLAIM`.
+    #[doc(hidden)]
+    pub fn of_entry(entry: &str) -> HostTarget {
+        let holder =
+            HostTarget::parse(entry).filter(|hosts| matches!(hosts, HostTarget::Holder(_)));
+        holder.unwrap_or_else(|| HostTarget::Program(entry.into()))
+    }
+
     /// Parses the form that `Display` writes, such as `holder:primary`.
     pub fn parse(text: &str) -> Option<HostTarget> {
         Some(match text.split_once(':') {
             Some(("program", name)) => HostTarget::Program(name.into()),
             Some(("any", name)) => HostTarget::AnyCopy(name.into()),
             Some(("holder", what)) => HostTarget::Holder(what.into()),
+            None if let Some(number) = HostTarget::client_number(text) => {
+                HostTarget::Client(number)
+            }
             None if text == "programs" => HostTarget::Programs,
             None if text == "servers" => HostTarget::Servers,
             _ => return None,
@@ -44,6 +68,7 @@ impl fmt::Display for HostTarget {
             HostTarget::Holder(what) => write!(f, "holder:{what}"),
             HostTarget::Programs => f.write_str("programs"),
             HostTarget::Servers => f.write_str("servers"),
+            HostTarget::Client(number) => write!(f, "c{number}"),
         }
     }
 }
@@ -65,7 +90,12 @@ impl Target {
 
     /// Whether the target selects programs and no server.
     pub fn is_programs(&self) -> bool {
-        let is_programs = |it: &Target| it.as_hosts().is_some_and(|it| *it != HostTarget::Servers);
+        let is_programs = |member: &Target| {
+            !matches!(
+                member.as_hosts(),
+                None | Some(HostTarget::Servers | HostTarget::Client(_))
+            )
+        };
         self.members().into_iter().all(is_programs)
     }
 
@@ -108,6 +138,37 @@ impl Action {
     /// Returns the host targets in all of the action's fields.
     pub fn host_targets(&self) -> Vec<HostTarget> {
         Vec::from_iter(self.targets().iter().filter_map(Target::as_hosts).cloned())
+    }
+
+    /// Like [`Self::host_targets`], and also returns the entries of an [`Action::Program`].
+    #[doc(hidden)]
+    pub fn named_hosts(&self) -> Vec<HostTarget> {
+        match self {
+            Action::Program { programs, .. } => {
+                Vec::from_iter(programs.iter().map(|entry| HostTarget::of_entry(entry)))
+            }
+            action => action.host_targets(),
+        }
+    }
+
+    /// Whether the action affects the built-in clients among its [hosts](Self::named_hosts). They
+    /// have connections and can stop, but have no disk, clock or address of their own.
+    #[doc(hidden)]
+    pub fn applies_to_clients(&self) -> bool {
+        use Action::*;
+        match self {
+            Program { fault, .. } => fault.on_clients(Vec::new()).is_some(),
+            Crash { .. }
+            | Pause { .. }
+            | Partition { .. }
+            | OneWay { .. }
+            | Flap { .. }
+            | Reset { .. }
+            | Delay { .. }
+            | Stall { .. }
+            | Bandwidth { .. } => true,
+            _ => false,
+        }
     }
 
     /// Returns the servers that the action names by their IDs.

@@ -20,7 +20,13 @@ pub fn rename_hosts(fault: &mut Fault, rename: Rename<'_>) -> bool {
                 Field::Servers(target) | Field::OtherEnd(target) => rename_target(target, rename),
                 Field::Groups(groups) => groups.iter_mut().all(|group| rename_list(group, rename)),
                 Field::Programs(names) if !names.is_empty() => {
-                    *names = names.iter().filter_map(|name| rename(name)).collect();
+                    *names = names
+                        .iter()
+                        .filter_map(|entry| match HostTarget::of_entry(entry) {
+                            HostTarget::Program(name) => rename(&name),
+                            _ => Some(entry.clone()),
+                        })
+                        .collect();
                     !names.is_empty()
                 }
                 _ => true,

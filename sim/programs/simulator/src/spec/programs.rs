@@ -344,27 +344,32 @@ pub struct InvalidTarget(Error);
 ///
 /// # Errors
 /// The first problem that was found.
-pub fn validate_fault_hosts(fault: &Fault, programs: &[ProgramSpec]) -> Result<(), InvalidTarget> {
+pub fn validate_fault_hosts(
+    fault: &Fault,
+    programs: &[ProgramSpec],
+    has_clients: bool,
+) -> Result<(), InvalidTarget> {
     if let Some(filter) = fault.trigger.clone().program_filter_mut() {
         // A trigger may name any host that a network fault may name.
         let (between, and) = (filter.clone(), Target::All);
-        validate_host_targets(&Action::Stall { between, and }, programs)?;
+        validate_host_targets(&Action::Stall { between, and }, programs, false)?;
     }
-    validate_host_targets(&fault.action, programs)
+    validate_host_targets(&fault.action, programs, has_clients)
 }
 
-/// Checks that the hosts which `action` names exist and are not protected from it.
+/// Checks that the hosts which `action` names exist and are not protected from it. `has_clients` is
+/// whether there are built-in clients, which can hold anything.
 ///
 /// # Errors
 /// The first problem that was found.
 pub fn validate_host_targets(
     action: &Action,
     programs: &[ProgramSpec],
+    has_clients: bool,
 ) -> Result<(), InvalidTarget> {
-    let mut targets = action.host_targets();
+    let targets = action.named_hosts();
     let mut affects_machine = action.machine_target().is_some();
-    if let Action::Program { programs, fault } = action {
-        targets.extend(programs.iter().cloned().map(HostTarget::Program));
+    if let Action::Program { fault, .. } = action {
         affects_machine = fault.affects_machine();
     }
     let problem = |target: &HostTarget| match target {
@@ -384,6 +389,7 @@ pub fn validate_host_targets(
                 }),
             }
         }
+        HostTarget::Holder(_) if has_clients && action.applies_to_clients() => None,
         HostTarget::Holder(what) if !programs.iter().any(|program| program.may_claim(what)) => {
             Some(error!("no program claims {}", quoted(what)).hint("add it to `claims`"))
         }

@@ -13,6 +13,13 @@ impl Scope<'_> {
         context: AllowedTargets,
     ) -> CheckResult {
         let name = action.key();
+        let mut hosts = action.host_targets().into_iter();
+        if let Some(client) = hosts.find(|host| matches!(host, HostTarget::Client(_))) {
+            require(action.applies_to_clients(), || {
+                error!("`{name}` does not apply to the built-in client {client}")
+                    .hint("crash or pause the client, or use a network fault")
+            })?;
+        }
         if action.needs_servers() {
             require(self.plan.ensemble.servers() > 0, || {
                 format!("`{name}` requires ZooKeeper servers")

@@ -13,12 +13,12 @@ use crate::simulator::recorder::record_size;
 use crate::simulator::servers::Servers;
 use crate::spec::Plan;
 use std::sync::Arc;
-use zabsim_collections::SortedMap;
+use zabsim_collections::{SortedMap, SortedSet};
 use zabsim_types::redaction::is_same_text;
 use zabsim_types::text::quoted;
 use zabsim_types::{
-    ClaimEnd, ClaimEvent, GRACE_US, HistoryEvent, HistoryKind, ProcessId, SessionId, Time,
-    UNLIMITED_GRACE_US, Unaware,
+    ClaimEnd, ClaimEvent, GRACE_US, HistoryEvent, HistoryKind, ProcessId, RecipeEvent, RecipeStep,
+    SessionId, Time, UNLIMITED_GRACE_US, Unaware, ZPath, Zxid,
 };
 
 /// The holder of a claim.
@@ -57,6 +57,9 @@ pub(crate) struct Claims {
     /// The open claims by (holder, resource). If a claim ends with a session, the value is that
     /// session.
     open: SortedMap<(Claimant, Arc<str>), Option<SessionId>>,
+    /// The locks, leaderships and shares that clients hold through a recipe, as (client index, path,
+    /// token).
+    recipe_holds: SortedSet<(usize, ZPath, Zxid)>,
     /// The expiry time of each claim that is a lease.
     leases: SortedMap<(Claimant, Arc<str>), Time>,
     /// Number of open claims that end with a session.
@@ -117,9 +120,38 @@ impl Clients {
         (self.claims_of(now, who).iter()).any(|own| is_same_text(own, what))
     }
 
+    /// Whether the built-in client at this index assumes that it holds `what` now, through a recipe
+    /// or a claim.
+    pub(in crate::simulator) fn client_holds(&self, now: Time, client: usize, what: &str) -> bool {
+        let mut holds = self.claims.recipe_holds.iter();
+        holds.any(|(holder, path, _)| *holder == client && is_same_text(path, what))
+            || (self.valid_claims(now, Claimant::Client(client)).iter())
+                .any(|own| is_same_text(own, what))
+    }
+
+    /// Notes the start or the end of a client's hold, if `event` is one.
+    pub(super) fn track_hold(&mut self, client: usize, event: &RecipeEvent) {
+        let (holds, hold) = (&mut self.claims.recipe_holds, |token| {
+            (client, event.object.clone(), token)
+        });
+        match event.step {
+            RecipeStep::LockAcquired { token }
+            | RecipeStep::ShareHeld { token, .. }
+            | RecipeStep::LeaderElected { term: token } => _ = holds.insert(hold(token)),
+            RecipeStep::LockReleased { token }
+            | RecipeStep::LockLost { token }
+            | RecipeStep::ShareEnded { token }
+            | RecipeStep::LeaderResigned { term: token } => _ = holds.remove(&hold(token)),
+            _ => {}
+        }
+    }
+
     /// Returns the resources that the named holder claims now. An expired lease does not count.
     pub fn claims_of(&self, now: Time, who: &Arc<str>) -> Vec<String> {
-        let claimant = Claimant::Named(who.clone());
+        self.valid_claims(now, Claimant::Named(who.clone()))
+    }
+
+    fn valid_claims(&self, now: Time, claimant: Claimant) -> Vec<String> {
         let Claims { open, leases, .. } = &self.claims;
         let is_valid = |key: &(Claimant, Arc<str>)| leases.get(key).is_none_or(|end| now < *end);
         let own = open.keys().filter(|key| key.0 == claimant && is_valid(key));

@@ -648,6 +648,7 @@ impl Simulator {
                     actor_of(client),
                     &Entry::Command(&Command::Record(event.clone())),
                 );
+                self.clients.track_hold(client, &event);
                 self.client_context()
                     .record_history(client, HistoryKind::Recipe(event));
             }

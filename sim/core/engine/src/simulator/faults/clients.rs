@@ -2,14 +2,14 @@
 //! Each handler returns a description of its effect, or `None` if it had no target.
 
 use super::targets::format_range;
-use super::{FaultContext, Order, Undo};
+use super::{FaultContext, FaultOutcome, Order, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::network::{LinkKind, Node};
 use crate::simulator::Injector;
 use crate::simulator::clients::ClientOrder;
 use crate::simulator::clients::Clients;
 use crate::simulator::faults::Faults;
-use crate::spec::{Action, Target, Unsynced, streams};
+use crate::spec::{Action, ProgramFault, Target, Unsynced, streams};
 use xxhash_rust::xxh3::xxh3_64;
 use zabsim_random::Stream;
 use zabsim_types::recording::Lane;
@@ -67,6 +67,24 @@ impl Injector<'_> {
             self.faults.nemesis.set_action(fault, action.clone());
             self.plan.faults[fault].action = action;
         }
+    }
+
+    /// Applies a fault of processes to the built-in clients among its hosts. Returns `None` if there
+    /// are none.
+    pub(super) fn inject_into_clients(
+        &mut self,
+        context: FaultContext,
+        action: &Action,
+    ) -> Option<FaultOutcome> {
+        self.resolve_clients(context, &action.named_hosts())
+            .first()?;
+        let fault = match action {
+            Action::Crash { .. } => &ProgramFault::Crash,
+            Action::Pause { .. } => &ProgramFault::Pause,
+            Action::Program { fault, .. } => fault,
+            _ => return None,
+        };
+        self.dispatch_action(context, &fault.on_clients(Vec::new())?)
     }
 
     /// Crashes the target clients permanently. A test's process restarts when the fault ends.

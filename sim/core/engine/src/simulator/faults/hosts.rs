@@ -4,6 +4,7 @@
 //! Targets and descriptions depend only on recorded inputs, never on the hosts themselves, so a
 //! fault has the same outcome in a replay without the programs.
 
+use super::targets::client_of_host;
 use super::{FaultContext, Order, Undo};
 use crate::environment::event_queue::Event;
 use crate::environment::host_event::{HostOrder, Impairment, NetworkOrder};
@@ -123,7 +124,7 @@ impl Injector<'_> {
                             self.clients.holds_claim(self.now, program.name(), what)
                         }
                         Some(HostTarget::Programs) => true,
-                        Some(HostTarget::Servers) => false,
+                        Some(HostTarget::Servers | HostTarget::Client(_)) => false,
                         None if *member == Target::Sender => context.ends.program == Some(*index),
                         None => {
                             includes_programs
@@ -307,9 +308,8 @@ impl Injector<'_> {
         }
     }
 
-    /// Applies a network fault to `paths` until the fault ends. Returns those paths that connect
-    /// two servers. The caller must also apply the fault to the returned paths in `self.net`, the
-    /// network of the built-in servers.
+    /// Applies a network fault to `paths` until the fault ends. Returns the
+    /// [built-in paths](Self::built_in_paths), to which the caller must apply it in `self.net`.
     pub(super) fn impair(
         &mut self,
         context: FaultContext,
@@ -320,16 +320,20 @@ impl Injector<'_> {
             self.faults.undo_later(context, Undo::RestoreHostPaths);
         }
         self.impair_hosts(context.injection as u32, paths, impairment);
-        self.server_to_server_paths(paths)
+        self.built_in_paths(paths)
     }
 
-    /// Returns those `paths` whose ends are both servers.
-    pub(super) fn server_to_server_paths(&self, paths: &[(Node, Node)]) -> Vec<(Node, Node)> {
+    /// Returns those `paths` that connect a server to another server or to a built-in client, with
+    /// their ends as nodes of `self.net`.
+    pub(super) fn built_in_paths(&self, paths: &[(Node, Node)]) -> Vec<(Node, Node)> {
         let servers = self.servers.len() as Node;
-        paths
-            .iter()
-            .copied()
-            .filter(|(from, to)| *from.max(to) < servers)
+        let node = |host: Node| match client_of_host(host as usize) {
+            Some(client) => Some(self.servers.client_node(client)),
+            None => (host < servers).then_some(host),
+        };
+        let with_server = paths.iter().filter(|(from, to)| *from.min(to) < servers);
+        with_server
+            .filter_map(|(from, to)| node(*from).zip(node(*to)))
             .collect()
     }
 
@@ -344,9 +348,10 @@ impl Injector<'_> {
     ) {
         let servers = self.servers.len() as Node;
         for &(from, to) in paths {
-            if from != to
-                && self.clients.machine_of(self.servers, from as usize)
-                    == self.clients.machine_of(self.servers, to as usize)
+            if client_of_host(from.max(to) as usize).is_some()
+                || from != to
+                    && self.clients.machine_of(self.servers, from as usize)
+                        == self.clients.machine_of(self.servers, to as usize)
             {
                 continue;
             }
@@ -420,6 +425,12 @@ impl Injector<'_> {
     /// if either host runs a program. The count appears in the fault's description, which must be
     /// the same in a replay, and a replay does not know a program's connections.
     pub(super) fn reset_pair(&mut self, host: usize, peer: usize, half_open: bool) -> usize {
+        if client_of_host(host.max(peer)).is_some() {
+            let path = self.built_in_paths(&[(host as Node, peer as Node)]).pop();
+            return path.map_or(0, |(a, b)| {
+                self.net.reset(self.queue, self.now, a, b, half_open)
+            });
+        }
         if host != peer
             && self.clients.machine_of(self.servers, host)
                 == self.clients.machine_of(self.servers, peer)

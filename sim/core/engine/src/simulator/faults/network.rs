@@ -2,7 +2,9 @@
 //! one firing of a fault. The effects of injections are cumulative, and each injection undoes only
 //! its own part. Each handler returns a description of its effect, or `None` if it had no target.
 
-use super::targets::{format_range, paths_between, to_indexes};
+use super::targets::{
+    FIRST_CLIENT_HOST, client_of_host, format_range, has_path, paths_between, to_indexes,
+};
 use super::{FaultContext, Undo};
 use crate::environment::host_event::{CloudFault, Impairment, NetworkOrder};
 use crate::environment::network::Node;
@@ -23,7 +25,7 @@ pub(super) struct Flap {
 }
 
 impl Injector<'_> {
-    /// Blocks the paths between all servers and programs that have no group in common. The DNS
+    /// Blocks the paths between all hosts that have no group in common. The DNS
     /// server is in the group that has `rest`. Without such a group, every host still reaches it.
     pub(super) fn partition(
         &mut self,
@@ -53,22 +55,46 @@ impl Injector<'_> {
                 }
             }
         }
+        // `rest` includes the other built-in clients only if the partition names one.
+        let mut clients = BTreeSet::new();
+        for (group, set) in groups.iter().zip(&mut sets) {
+            for host in group
+                .iter()
+                .flat_map(|target| self.resolve_client_hosts(context, target))
+            {
+                set.insert(host);
+                clients.insert(host);
+            }
+        }
+        let rest = groups
+            .iter()
+            .position(|group| group.contains(&Target::Rest));
+        if let Some(rest) = rest.filter(|_| !clients.is_empty()) {
+            let hosts = self
+                .built_in_clients()
+                .map(|client| FIRST_CLIENT_HOST + client);
+            sets[rest].extend(hosts.filter(|host| !clients.contains(host)));
+        }
         let together = |a, b| sets.iter().any(|set| set.contains(&a) && set.contains(&b));
         let all: BTreeSet<usize> = sets.iter().flatten().copied().collect();
         let mut paths = Vec::new();
         for &a in &all {
             for &b in &all {
-                if a != b && !together(a, b) {
+                if has_path(a, b, self.servers.len()) && !together(a, b) {
                     paths.push((a as Node, b as Node));
                 }
             }
         }
         self.block_all(context, &paths);
         if self.plan.deployment.has_dns()
-            && let Some(rest) = groups.iter().position(|it| it.contains(&Target::Rest))
+            && let Some(rest) = rest
             && !paths.is_empty()
         {
-            let cut_off = Vec::from_iter(all.difference(&sets[rest]).copied());
+            let cut_off = Vec::from_iter(
+                all.difference(&sets[rest])
+                    .copied()
+                    .filter(|host| client_of_host(*host).is_none()),
+            );
             self.apply_cloud_fault(context, &cut_off, CloudFault::DnsUnreachable);
         }
         let description: Vec<String> = sets
@@ -132,7 +158,7 @@ impl Injector<'_> {
             true => self.impair_hosts(injection as u32, &flap.paths, Impairment::Block),
             false => self.restore_hosts(injection as u32),
         }
-        for (from, to) in self.server_to_server_paths(&flap.paths) {
+        for (from, to) in self.built_in_paths(&flap.paths) {
             match flap.down {
                 true => self.net.block(from, to),
                 false => self.net.unblock(self.queue, self.now, from, to),
@@ -147,7 +173,7 @@ impl Injector<'_> {
     pub(super) fn end_flap(&mut self, injection: u32, flap: &Flap) {
         if flap.down {
             self.restore_hosts(injection);
-            for (from, to) in self.server_to_server_paths(&flap.paths) {
+            for (from, to) in self.built_in_paths(&flap.paths) {
                 self.net.unblock(self.queue, self.now, from, to);
             }
         }
@@ -163,9 +189,9 @@ impl Injector<'_> {
         half_open: bool,
     ) -> Option<String> {
         let (from, to) = self.resolve_ends(context, between, and);
-        let mut broken = 0;
+        let (mut broken, servers) = (0, self.servers.len());
         for &a in &from {
-            for &b in to.iter().filter(|&&b| b != a) {
+            for &b in to.iter().filter(|&&b| has_path(a, b, servers)) {
                 broken += self.reset_pair(a, b, half_open);
             }
         }

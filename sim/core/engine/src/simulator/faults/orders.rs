@@ -156,6 +156,7 @@ impl Simulator {
         let action = self.plan.faults[fault].action.clone();
         let insert_at = self.recorder.records().timeline.len();
         let on_hosts = self.inject(|injector| injector.inject_into_hosts(context, &action));
+        let on_clients = self.inject(|injector| injector.inject_into_clients(context, &action));
         let refusal = self.servers.backend().refuse_action(&self.clients, &action);
         let others = match (refusal, &action) {
             (Some(reason), _) => Some(FaultOutcome::refused(reason.into())),
@@ -187,7 +188,8 @@ impl Simulator {
         };
         let outcomes = others
             .into_iter()
-            .chain(on_hosts.map(FaultOutcome::applied));
+            .chain(on_hosts.map(FaultOutcome::applied))
+            .chain(on_clients);
         let Some(outcome) = outcomes.reduce(FaultOutcome::join) else {
             self.faults.injections.pop();
             return None;

@@ -10,7 +10,7 @@ use crate::simulator::clients::Clients;
 use crate::simulator::clients::ProgramChange;
 use crate::simulator::faults::Faults;
 use crate::simulator::{Injector, Simulator};
-use crate::spec::{ProgramFault, Target, Unsynced};
+use crate::spec::{HostTarget, ProgramFault, Target, Unsynced};
 use zabsim_types::text::duration;
 
 impl Faults {
@@ -43,7 +43,12 @@ impl Injector<'_> {
     ) -> Vec<usize> {
         let programs = self.clients.programs().iter();
         let found = programs.enumerate().filter(|(_, program)| {
-            let is_named = named.iter().any(|name| program.matches_name(name));
+            let is_named = named.iter().any(|entry| match HostTarget::of_entry(entry) {
+                HostTarget::Holder(what) => {
+                    self.clients.holds_claim(self.now, program.name(), &what)
+                }
+                _ => program.matches_name(entry),
+            });
             let is_exempt = program.is_protected && fault.affects_machine();
             program.is_up() && !is_exempt && (is_named || named.is_empty())
         });

@@ -6,12 +6,21 @@ use crate::environment::network::Node;
 use crate::simulator::Injector;
 use crate::simulator::faults::Faults;
 use crate::simulator::servers::ServerOrder;
-use crate::spec::Target;
+use crate::spec::{HostTarget, Target};
 use std::collections::BTreeSet;
 use zabsim_collections::CompactSort;
 use zabsim_types::recording::Lane;
 use zabsim_types::text::rounded_duration;
 use zabsim_types::{ProgramId, ServerId};
+
+/// The host index of the first built-in client. Clients come far after the programs, because a test
+/// can add processes during a run.
+pub(super) const FIRST_CLIENT_HOST: usize = 1 << 24;
+
+/// Returns the client index of a host, or `None` for a server or a program.
+pub(super) fn client_of_host(host: usize) -> Option<usize> {
+    host.checked_sub(FIRST_CLIENT_HOST)
+}
 
 impl Faults {
     /// Records processes as targets of the current firing of a fault. A [`Lane`] identifies a
@@ -35,8 +44,52 @@ impl Injector<'_> {
         )
     }
 
-    /// Resolves both ends of a link fault to host indexes, which number the servers first and then
-    /// the programs.
+    /// Returns the indexes of the running built-in clients that belong to no process of a test.
+    pub(super) fn built_in_clients(&self) -> impl Iterator<Item = usize> {
+        (0..self.clients.len()).filter(|index| {
+            let client = &self.clients[*index];
+            client.is_fault_target() && client.external.is_none() && client.owner().is_none()
+        })
+    }
+
+    /// Returns the indexes of the built-in clients that `hosts` select, if the fault applies to them.
+    pub(super) fn resolve_clients(
+        &self,
+        context: FaultContext,
+        hosts: &[HostTarget],
+    ) -> Vec<usize> {
+        if hosts.is_empty() || !self.plan.faults[context.fault].action.applies_to_clients() {
+            return Vec::new();
+        }
+        let is_selected = |client: &usize| {
+            hosts.iter().any(|host| match host {
+                HostTarget::Client(number) => *number as usize == client + 1,
+                HostTarget::Holder(what) => self.clients.client_holds(self.now, *client, what),
+                _ => false,
+            })
+        };
+        self.built_in_clients().filter(is_selected).collect()
+    }
+
+    /// Returns the host indexes of the built-in clients that `target` names.
+    pub(super) fn resolve_client_hosts(
+        &self,
+        context: FaultContext,
+        target: &Target,
+    ) -> Vec<usize> {
+        let hosts = Vec::from_iter(
+            target
+                .members()
+                .into_iter()
+                .filter_map(Target::as_hosts)
+                .cloned(),
+        );
+        let clients = self.resolve_clients(context, &hosts).into_iter();
+        clients.map(|client| FIRST_CLIENT_HOST + client).collect()
+    }
+
+    /// Resolves both ends of a link fault to host indexes, which number the servers first, then the
+    /// programs, and then the built-in clients.
     pub(super) fn resolve_ends(
         &mut self,
         context: FaultContext,
@@ -52,13 +105,18 @@ impl Injector<'_> {
         );
         let near = self.resolve_programs(context, between, &BTreeSet::new());
         let far = self.resolve_programs(context, and, &near);
-        let hosts = |servers, programs: BTreeSet<usize>| {
+        let hosts = |target, servers, programs: BTreeSet<usize>| {
             let programs = programs
                 .into_iter()
                 .map(|program| self.servers.len() + program);
-            to_indexes(servers).into_iter().chain(programs).collect()
+            let clients = self.resolve_client_hosts(context, target);
+            to_indexes(servers)
+                .into_iter()
+                .chain(programs)
+                .chain(clients)
+                .collect()
         };
-        (hosts(from, near), hosts(to, far))
+        (hosts(between, from, near), hosts(and, to, far))
     }
 
     /// Resolves `target` to the servers that are running.
@@ -90,11 +148,15 @@ impl Injector<'_> {
         (!both.is_empty()).then_some((both, description))
     }
 
-    /// Records the servers and programs with these host indexes as targets, and joins their names.
+    /// Records the hosts with these indexes as targets, and joins their names.
     pub(super) fn target_hosts(&mut self, context: FaultContext, hosts: &[usize]) -> String {
         let mut names = Vec::new();
         for &host in hosts {
             let (lane, name) = match host.checked_sub(self.servers.len()) {
+                _ if let Some(client) = client_of_host(host) => {
+                    let client = &self.clients[client];
+                    (Lane::Client(client.id), client.name())
+                }
                 None => {
                     let id = self.servers[host].id;
                     (Lane::Server(id), id.to_string())
@@ -164,12 +226,20 @@ impl Injector<'_> {
         join_names(names.collect(), self.clients.len(), "clients")
     }
 
+    /// Returns the indexes of the clients that the fault selects, by their numbers or as hosts.
+    fn named_clients(&mut self, context: FaultContext) -> Vec<usize> {
+        let numbers = self.faults.nemesis.clients(context.fault).into_iter();
+        let hosts = self.plan.faults[context.fault].action.named_hosts();
+        let indexes = numbers.map(|number| number as usize - 1);
+        indexes
+            .chain(self.resolve_clients(context, &hosts))
+            .collect()
+    }
+
     /// Returns the indexes of the target clients of a network fault. An external client counts
     /// while its session is open, even between connections.
     pub(super) fn pick_clients_for_network_fault(&mut self, context: FaultContext) -> Vec<usize> {
-        let named = self.faults.nemesis.clients(context.fault);
-        let mut clients: Vec<usize> = named.into_iter().map(|n| n as usize - 1).collect();
-
+        let mut clients = self.named_clients(context);
         clients.retain(|&client| {
             self.clients.get(client).is_some_and(|client| {
                 let is_external = client.external.is_some();
@@ -182,8 +252,7 @@ impl Injector<'_> {
 
     /// Returns the indexes of the target clients that are alive and, if external, connected.
     pub(super) fn pick_clients(&mut self, context: FaultContext) -> Vec<usize> {
-        let named = self.faults.nemesis.clients(context.fault);
-        let indexes = named.into_iter().map(|client| client as usize - 1);
+        let indexes = self.named_clients(context).into_iter();
         indexes
             .filter(|&client| {
                 self.clients
@@ -216,6 +285,12 @@ pub(super) fn format_range((min, max): (u64, u64)) -> String {
     let unit = &max[max.rfind(' ').unwrap_or_default()..];
     let min = min.strip_suffix(unit).unwrap_or(&min);
     format!("{min} to {max}")
+}
+
+/// Whether two different hosts can exchange traffic. A built-in client talks only to the servers, of
+/// which there are `servers`.
+pub(super) fn has_path(a: usize, b: usize, servers: usize) -> bool {
+    a != b && (client_of_host(a.max(b)).is_none() || a.min(b) < servers)
 }
 
 /// Returns the paths from each host in `from` to each other host in `to`.

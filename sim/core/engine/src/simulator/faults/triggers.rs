@@ -38,7 +38,7 @@ impl Faults {
                 program.matches_name(name)
             }
             Some(HostTarget::Holder(what)) => clients.holds_claim(now, program.name(), what),
-            Some(HostTarget::Servers) => false,
+            Some(HostTarget::Servers | HostTarget::Client(_)) => false,
             Some(HostTarget::Programs) | None => true,
         };
         let mut waiting = self.nemesis.program_triggers(now, matches);
