@@ -105,6 +105,7 @@ impl Scenario {
             false => self.clone(),
         };
         generated.plan.branching = branching;
+        generated.plan.ensemble.has_whole_writes = self.plan.ensemble.has_whole_writes;
         generated.plan.ensemble.rules.release = self.plan.ensemble.rules.release;
         if !self.aims_faults() {
             generated.list_bursts(seed);

@@ -19,6 +19,7 @@ mod layout;
 mod lease;
 mod library;
 mod limits;
+mod lost_messages;
 mod mix;
 mod outputs;
 mod pages;

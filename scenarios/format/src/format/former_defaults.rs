@@ -7,6 +7,7 @@ impl Scenario {
     /// Applies the rules of 0.1 to the servers. Built-in ones then follow ZooKeeper 3.9.5.
     pub fn use_former_servers(&mut self) {
         let ensemble = &mut self.plan.ensemble;
+        ensemble.has_whole_writes = true;
         if ensemble.real_servers.is_none() && ensemble.servers() > 0 {
             ensemble.rules.release = Release::BASELINE;
         }

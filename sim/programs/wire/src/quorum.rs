@@ -84,15 +84,22 @@ impl QuorumStream {
     /// Decodes the next packet, or returns `None` if it has not fully arrived. The stream is
     /// unusable after an error.
     pub fn poll_packet(&mut self) -> Result<Option<QuorumPacket>, DecodeError> {
+        Ok(self.poll_with_offset()?.map(|(packet, _)| packet))
+    }
+
+    /// Like [`Self::poll_packet`], and also returns the number of bytes from the packet's start to
+    /// the end of all received bytes.
+    pub fn poll_with_offset(&mut self) -> Result<Option<(QuorumPacket, usize)>, DecodeError> {
         if self.is_in_snapshot && !self.skip_snapshot() {
             return Ok(None);
         }
         let Some((packet, length)) = read_packet(&self.bytes)? else {
             return Ok(None);
         };
+        let from_end = self.bytes.len();
         self.bytes.drain(..length);
         self.is_in_snapshot = packet.kind == QuorumPacketKind::Snap;
-        Ok(Some(packet))
+        Ok(Some((packet, from_end)))
     }
 
     /// Skips the buffered part of a snapshot. Returns whether the snapshot has ended.

@@ -204,6 +204,9 @@ pub struct Ensemble {
     /// The schemes of the optional authentication providers, separated by commas, or `none`. With
     /// `auto`, built-in servers have all providers, and real servers only their configured ones.
     pub auth_providers: String,
+    /// Whether a reset spares the message at which it fires, and splits no write of a real server.
+    /// Only runs that 0.1 saved have this rule.
+    pub has_whole_writes: bool,
     /// The real server program to run, or `None` for the built-in server.
     pub real_servers: Option<RealServerSettings>,
 }
@@ -336,6 +339,7 @@ impl Ensemble {
             skip_acl: false,
             reconfig_enabled: false,
             auth_providers: AUTH_PROVIDERS[0].to_string(),
+            has_whole_writes: false,
             real_servers: None,
         }
     }

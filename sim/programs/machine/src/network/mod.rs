@@ -137,6 +137,8 @@ pub struct Network {
     middleboxes: Vec<middlebox::Middlebox>,
     /// The client port of each server that programs reach through gateways.
     gateways: Vec<u16>,
+    /// The number of hosts, from the first, whose mutual connections can break inside a segment.
+    splitting_hosts: usize,
     /// The active datagram faults, as (injection ID, lost per 1,000, duplicated per 1,000).
     datagram_faults: Vec<(u32, u32, u32)>,
     /// Whether the datagrams and ICMP errors that are queued now use IPv6.
@@ -161,6 +163,7 @@ impl Network {
             aborting: LookupSet::new(),
             middleboxes: Vec::new(),
             gateways: Vec::new(),
+            splitting_hosts: 0,
             datagram_faults: Vec::new(),
             is_sending_ipv6: false,
             last_sequence: 0,

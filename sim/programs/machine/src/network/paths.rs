@@ -11,6 +11,9 @@ use zabsim_types::machine::Impairment;
 /// Changing this name changes runs.
 const HOST_PATH: &str = "host path";
 
+/// The byte at which a connection breaks. Changing this name changes runs.
+const WRITE_SPLIT: &str = "write split";
+
 /// The bytes that headers add to a packet.
 const HEADER_BYTES: u64 = 40;
 
@@ -45,6 +48,11 @@ impl Paths {
             used: Lookup::new(),
             faults: Lookup::new(),
         }
+    }
+
+    /// Returns the stream that decides at which byte a connection breaks at `now`.
+    pub(super) fn split_stream(&self, now: Time, connection: u64) -> Stream {
+        Stream::new(self.seed, WRITE_SPLIT, now.0.rotate_left(32) ^ connection)
     }
 
     /// Adds a fault to a path, until `restore` is called with the same `injection` ID.

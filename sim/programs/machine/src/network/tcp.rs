@@ -174,7 +174,7 @@ impl Network {
                 .into_iter()
                 .chain((!half_open).then_some(socket))
             {
-                self.lose_tail(sender);
+                self.lose_tail(now, sender);
                 self.send_reset(now, sender);
             }
             self.end(socket.peer()).is_blackholed = half_open;
@@ -204,17 +204,36 @@ impl Network {
     pub(super) fn close_silently(&mut self, now: Time, socket: Socket) {
         self.end(socket).is_discarded = true;
         self.cancel_retransmission(socket);
-        self.lose_tail(socket);
+        self.lose_tail(now, socket);
         self.probe_if_waiting(now, socket.peer());
         self.detach(now, socket);
     }
 
-    /// Drops a random suffix of the segments in flight: none, some or all.
-    fn lose_tail(&mut self, sender: Socket) {
+    /// Whether either end of a socket's connection has sent a reset.
+    pub fn is_reset(&mut self, host: HostId, number: u32) -> bool {
+        self.socket(host, number).is_some_and(|socket| {
+            self.end(socket).has_sent_reset || self.end(socket.peer()).has_sent_reset
+        })
+    }
+
+    /// Lets the connections among the first `hosts` hosts break at any byte. Others break only
+    /// between two segments.
+    pub fn break_inside_writes(&mut self, hosts: usize) {
+        self.splitting_hosts = hosts;
+    }
+
+    /// Drops a random suffix of the data in flight: none, some or all.
+    fn lose_tail(&mut self, now: Time, sender: Socket) {
         let (path, length) = (self.path_of(sender), self.end(sender).sent.len());
-        let kept = self.paths.stream(path).below(length as u64 + 1);
+        let mut kept = self.paths.stream(path).below(length as u64 + 1) as usize;
+        let may_split = path.0.max(path.1) < self.splitting_hosts;
+        let mut stream = self.paths.split_stream(now, sender.connection);
         let end = self.end(sender);
-        end.sent.truncate(kept as usize);
+        if may_split && let Some((_, Segment::Data(bytes))) = end.sent.get_mut(kept) {
+            bytes.truncate(stream.below(bytes.len().max(1) as u64) as usize);
+            kept += usize::from(!bytes.is_empty());
+        }
+        end.sent.truncate(kept);
         end.has_sent_reset = false;
     }
 

@@ -364,3 +364,23 @@ proptest! {
         prop_assert!((0..2).all(|host| pair.network.next_at(host).is_none()));
     }
 }
+
+#[test]
+fn a_reset_can_break_a_write_at_any_byte_if_that_is_enabled() {
+    let lengths = |splitting_hosts| {
+        BTreeSet::from_iter((0..200).map(|seed| {
+            let mut pair = HostPair::connected(seed);
+            pair.network.break_inside_writes(splitting_hosts);
+            pair.send(b"abc");
+            pair.send(b"de");
+            assert!(!pair.network.is_reset(1, SERVER));
+            pair.network.reset(pair.now, 0, 1, false);
+            assert!(pair.network.is_reset(1, SERVER));
+            pair.run(SECOND);
+            assert!(b"abcde".starts_with(&pair.received));
+            pair.received.len()
+        }))
+    };
+    assert_eq!(lengths(0), BTreeSet::from([0, 3, 5]));
+    assert_eq!(lengths(2), BTreeSet::from_iter(0..=5));
+}

@@ -566,6 +566,20 @@ impl Net {
             || items.any(|(_, item)| matches!(item, Item::Broken))
     }
 
+    /// Whether a reset or a close is on its way to `node`'s end of a connection.
+    pub(crate) fn is_breaking(&self, link: u32, node: Node) -> bool {
+        let link = &self.connections.links[link as usize];
+        let last = link.directions[1 - link.end_of(node)].items.back();
+        matches!(last, Some((_, Item::Broken)))
+    }
+
+    /// Loses the items that would reach `node`'s end before the break that is on its way.
+    pub(crate) fn lose_until_break(&mut self, link: u32, node: Node) {
+        let link = &mut self.connections.links[link as usize];
+        let items = &mut link.directions[1 - link.end_of(node)].items;
+        items.retain(|(_, item)| matches!(item, Item::Broken));
+    }
+
     /// Whether the connection is open at `node`'s end.
     pub(crate) fn is_open(&self, link: u32, node: Node) -> bool {
         let connection = &self.connections.links[link as usize];

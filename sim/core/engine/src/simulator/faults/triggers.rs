@@ -23,6 +23,11 @@ impl Faults {
         recorder.collects_landmarks() || self.nemesis.has_event_triggers()
     }
 
+    /// Whether an event of this kind may fire a fault.
+    pub fn waits_for(&self, kind: &EventKind<'_>, now: Time) -> bool {
+        self.nemesis.waits_for(kind, now)
+    }
+
     /// Counts an event of the program at this index, and returns the faults that it triggers.
     /// `matches` accepts the patterns that describe the event.
     pub fn count_program_event(
@@ -102,13 +107,29 @@ impl Injector<'_> {
 }
 
 impl Simulator {
-    /// Fires the faults that wait for an input that a server is about to receive.
-    pub(in crate::simulator) fn fire_input_triggers(&mut self, server: usize, input: &zab::Input) {
+    /// Fires the faults that wait for an input that a server is about to receive. Returns whether
+    /// the input is lost, because it is a message whose connection such a fault has reset.
+    pub(in crate::simulator) fn fire_input_triggers(
+        &mut self,
+        server: usize,
+        input: &zab::Input,
+    ) -> bool {
         match input {
             zab::Input::Message { link, message } => {
-                let peer = self.net.other_end(link.0 as u32, server as Node);
+                let (link, node) = (link.0 as u32, server as Node);
+                let peer = self.net.other_end(link, node);
+                let was_breaking = self.net.is_breaking(link, node);
                 let kind = EventKind::Receive(message.name());
                 self.fire_triggers(server, Some(ServerId(peer as u8 + 1)), kind);
+                // A sender that has crashed had already sent the message.
+                if !was_breaking
+                    && self.net.is_breaking(link, node)
+                    && self.net.is_open(link, peer)
+                    && !self.plan.ensemble.has_whole_writes
+                {
+                    self.net.lose_until_break(link, node);
+                    return true;
+                }
             }
             zab::Input::Notification { from, .. } => {
                 let kind = EventKind::Receive("NOTIFICATION");
@@ -116,6 +137,7 @@ impl Simulator {
             }
             _ => {}
         }
+        false
     }
 
     /// Fires the faults that wait for an effect that is about to be performed.

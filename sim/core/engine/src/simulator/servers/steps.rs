@@ -187,8 +187,10 @@ impl Simulator {
         let stepping_server = self.servers.replace_stepping(Some(server));
         if self.faults.observes_events(&self.recorder)
             && let Input::Zab(input) = &input
+            && self.fire_input_triggers(server, input)
         {
-            self.fire_input_triggers(server, input);
+            self.servers.replace_stepping(stepping_server);
+            return;
         }
         let local = zab::Time(self.servers[server].clock.read(self.now));
         self.checker().check_input(server, local, &input);

@@ -41,6 +41,7 @@ impl ServerBackend for HostBackend {
         observed.clients.clear();
         observed.by_link.clear();
         observed.quorum_streams.clear();
+        observed.cut_sockets.clear();
         observed.shutdown = None;
         Crash {
             disk: loss.unwrap_or_default().to_string(),

@@ -123,14 +123,18 @@ impl Driver<'_> {
     /// Delivers the packets and socket events that are due to the host's processes.
     fn receive_packets(&mut self, host: HostId) {
         let now = self.simulator.now;
-        while let Some(delivery) = self.hosts().network.receive(now, host) {
+        while let Some(mut delivery) = self.hosts().network.receive(now, host) {
             let is_from_dns = matches!(
                 delivery,
                 Delivery::Control(Control::Datagram { from, .. }) if from == name_server::ADDRESS
             );
             match self.hosts().is_server(host) {
                 _ if is_from_dns => {}
-                true => self.observe_server_delivery(host, &delivery),
+                true => {
+                    if !self.observe_server_delivery(host, &mut delivery) {
+                        continue;
+                    }
+                }
                 false => {
                     if let Some(event) = self.hosts().observe_program_delivery(now, host, &delivery)
                     {

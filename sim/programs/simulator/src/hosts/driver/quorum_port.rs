@@ -2,6 +2,9 @@
 //! the quorum port are also parsed, to trigger faults and to infer the ensemble's state
 //! (`quorum.rs`). A learner connects to its leader, so the leader's end is the one for which
 //! `is_incoming` is true.
+//!
+//! One write often has several packets, such as TRUNC, COMMIT and NEWLEADER. A fault at a packet
+//! splits the write there, so that a reset loses that packet and not the whole write.
 
 use super::Driver;
 use super::quorum::packet_name;
@@ -20,8 +23,9 @@ const HOST_LINK_FLAG: u32 = 1 << 31;
 
 impl Driver<'_> {
     /// Infers a server's state from the ports that it listens on and the packets that it sends.
-    /// Fires the faults that wait for those packets.
-    pub(super) fn observe_quorum_output(&mut self, server: usize, output: &Output) {
+    /// Fires the faults that wait for those packets. Sends the bytes before such a packet first, and
+    /// removes them from `output`.
+    pub(super) fn observe_quorum_output(&mut self, server: usize, output: &mut Output) {
         let client_port = self.simulator.plan.deployment.client_port(server);
         let (actor, role) = (
             Actor::Server(self.simulator.servers[server].id.0),
@@ -47,7 +51,7 @@ impl Driver<'_> {
             }
             Output::Send {
                 connection,
-                ref bytes,
+                ref mut bytes,
             } => {
                 let Some(flow) = self.hosts().network.flow(server, connection) else {
                     return;
@@ -55,9 +59,19 @@ impl Driver<'_> {
                 self.simulator
                     .observer()
                     .record(actor, &bytes_entry(flow, true, bytes));
+                let (now, mut sent) = (self.simulator.now, 0);
                 let observer = &mut self.hosts().ensemble;
-                for packet in observer.parse(server, (connection, true), flow, bytes) {
+                for (packet, offset) in observer.parse(server, (connection, true), flow, bytes) {
                     let name = packet_name(&packet, is_incoming(connection));
+                    if offset > sent
+                        && !self.simulator.plan.ensemble.has_whole_writes
+                        && self.simulator.faults.waits_for(&EventKind::Send(name), now)
+                    {
+                        let bytes = Vec::from_iter(bytes.drain(..offset - sent));
+                        let earlier = Output::Send { connection, bytes };
+                        self.hosts().network.apply_output(now, server, earlier);
+                        sent = offset;
+                    }
                     let is_to_learner =
                         is_incoming(connection) && self.hosts().ensemble.is_quorum_port(flow.port);
                     self.simulator
@@ -92,8 +106,13 @@ impl Driver<'_> {
     }
 
     /// Infers a server's state from the packets and resets that it receives. Fires the faults that
-    /// wait for those packets.
-    pub(super) fn observe_server_delivery(&mut self, server: usize, delivery: &Delivery) {
+    /// wait for those packets. If one resets the connection, removes its packet and all later bytes
+    /// from `delivery`. Returns false if nothing is left to deliver.
+    pub(super) fn observe_server_delivery(
+        &mut self,
+        server: usize,
+        delivery: &mut Delivery,
+    ) -> bool {
         let (actor, role) = (
             Actor::Server(self.simulator.servers[server].id.0),
             self.simulator.servers[server].role,
@@ -102,7 +121,7 @@ impl Driver<'_> {
             Delivery::Input(
                 Input::Received {
                     connection,
-                    ref bytes,
+                    ref mut bytes,
                 },
                 Some(flow),
             ) => (connection, bytes, flow),
@@ -111,15 +130,25 @@ impl Driver<'_> {
                 if let Some(role) = observer.disconnect(server, role, connection, flow) {
                     self.observe_role(server, role);
                 }
-                return;
+                return true;
             }
-            _ => return,
+            _ => return true,
         };
+        if self
+            .hosts()
+            .observed(server)
+            .cut_sockets
+            .contains(&connection)
+        {
+            return false;
+        }
+        let may_cut = !self.simulator.plan.ensemble.has_whole_writes
+            && !self.hosts().network.is_reset(server, connection);
         self.simulator
             .observer()
             .record(actor, &bytes_entry(flow, false, bytes));
         let observer = &mut self.hosts().ensemble;
-        for packet in observer.parse(server, (connection, false), flow, bytes) {
+        for (packet, offset) in observer.parse(server, (connection, false), flow, bytes) {
             let name = packet_name(&packet, !is_incoming(connection));
             self.simulator.fire_triggers(
                 server,
@@ -127,7 +156,12 @@ impl Driver<'_> {
                 EventKind::Receive(name),
             );
             if !self.simulator.servers[server].is_up() {
-                return;
+                return true;
+            }
+            if may_cut && self.hosts().network.is_reset(server, connection) {
+                self.hosts().observed(server).cut_sockets.push(connection);
+                bytes.truncate(offset);
+                return offset > 0;
             }
             self.simulator
                 .observer()
@@ -141,6 +175,7 @@ impl Driver<'_> {
                 self.observe_learner_receive(server, leader, &packet);
             }
         }
+        true
     }
 }
 

@@ -241,8 +241,8 @@ impl Driver<'_> {
             {
                 self.perform_client_output(server, connection, &output);
             }
-            output => {
-                self.observe_quorum_output(server, &output);
+            mut output => {
+                self.observe_quorum_output(server, &mut output);
                 self.hosts().network.apply_output(now, server, output);
             }
         }

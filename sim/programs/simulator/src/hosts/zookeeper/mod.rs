@@ -90,6 +90,8 @@ pub(crate) struct ObservedServer {
     /// The packet parsers on the quorum port, by socket number and direction (`true` for sent
     /// bytes).
     pub(crate) quorum_streams: Lookup<(u32, bool), QuorumStream>,
+    /// The sockets that a fault has reset at a packet, and that therefore receive no more data.
+    pub(crate) cut_sockets: Vec<u32>,
 }
 
 /// A graceful stop in progress.

@@ -44,15 +44,15 @@ impl Observer {
         self.ports.observer_master == Some(port)
     }
 
-    /// Returns the packets that the `bytes` that a server sent or received complete. Parsing stops
-    /// at malformed data.
+    /// Returns the packets that the `bytes` that a server sent or received complete, each with the
+    /// offset of its first part in `bytes`. Parsing stops at malformed data.
     pub(crate) fn parse(
         &mut self,
         server: usize,
         (connection, is_sent): (u32, bool),
         flow: Flow,
         bytes: &[u8],
-    ) -> Vec<QuorumPacket> {
+    ) -> Vec<(QuorumPacket, usize)> {
         let carries_zab = self.is_quorum_port(flow.port) || self.is_observer_master_port(flow.port);
         if !carries_zab || flow.peer >= self.servers.len() {
             return Vec::new();
@@ -62,7 +62,10 @@ impl Observer {
             .entry((connection, is_sent))
             .or_default();
         stream.receive(bytes);
-        std::iter::from_fn(|| stream.poll_packet().ok().flatten()).collect()
+        let packets = std::iter::from_fn(|| stream.poll_with_offset().ok().flatten());
+        packets
+            .map(|(packet, from_end)| (packet, bytes.len().saturating_sub(from_end)))
+            .collect()
     }
 
     /// Handles the end of a connection of a server with `role`. Returns its new role if it has lost
@@ -74,6 +77,9 @@ impl Observer {
         connection: u32,
         flow: Flow,
     ) -> Option<Role> {
+        self.servers[server]
+            .cut_sockets
+            .retain(|cut| *cut != connection);
         for is_sent in [false, true] {
             self.servers[server]
                 .quorum_streams

@@ -48,6 +48,11 @@ impl Hosts {
             });
             hosts.install(server, machine);
         }
+        if !plan.ensemble.has_whole_writes {
+            hosts
+                .network
+                .break_inside_writes(hosts.ensemble.servers.len());
+        }
         hosts.assign_tapes(0, &resources.checkpoint_use);
         Ok(hosts)
     }
