@@ -59,6 +59,7 @@ def test_a_campaign_names_the_mistake(name, tmp_path):
 
 
 WEIGHTS = "ZOO_CFG_EXTRA='group.1=1:2:3 weight.1=10 weight.2=1 weight.3=1'"
+MISSING_VOTERS = 'ZOO_SERVERS="$ZOO_SERVERS server.4=zk-3:2888:3888 server.5=zk-4:2888:3888"'
 EVICTION = 'fault = [{ at = "15s", do = { evict = "s1" } }]'
 
 
@@ -69,10 +70,11 @@ EVICTION = 'fault = [{ at = "15s", do = { evict = "s1" } }]'
         ("ZOO_SERVERS=${ZOO_SERVERS//2181/2182}", ("localhost 2181", "localhost 2182"), "", None),
         ("ZOO_CFG_EXTRA=localSessionsEnabled=true", ("", ""), "", None),
         (WEIGHTS, ("", ""), EVICTION, "an eviction took the quorum away"),
+        (MISSING_VOTERS, ("", ""), EVICTION, "lists 5 voters, but only 3 exist"),
         ("ZOO_SERVERS=", ("", ""), "", "standalone servers without a member list"),
         ("", ("grep imok", "sed s/im/not-/; false"), "", 'serves clients, and prints "not-ok"'),
     ],
-    ids=["port", "local-sessions", "weights", "standalone", "probe"],
+    ids=["port", "local-sessions", "weights", "missing-voters", "standalone", "probe"],
 )
 def test_the_settings_come_from_the_running_servers(variables, change, keys, finding, tmp_path):
     build("zookeeper-3.9")

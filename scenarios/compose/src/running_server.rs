@@ -26,6 +26,9 @@ pub struct RunningServer {
     configuration: String,
     /// The text of `myid`, if there is such a file.
     id: Option<String>,
+    /// Whether no other process of its container listens. A container that also runs a broker, for
+    /// example, must remain a program.
+    pub is_alone: bool,
 }
 
 impl RunningServer {
@@ -62,6 +65,7 @@ impl RunningServer {
                 .text("datadir")
                 .and_then(|directory| read(&format!("{directory}/myid"))),
             configuration,
+            is_alone: true,
         })
     }
 

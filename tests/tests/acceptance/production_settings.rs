@@ -36,6 +36,15 @@ fn a_follower_may_wait_for_a_long_init_limit() {
     }
 }
 
+#[test]
+fn each_built_in_client_has_its_own_connection_limit() {
+    let ran = run(
+        "maxClientCnxns=1",
+        "clients = 9\n[[workload]]\nkind = 'lock'",
+    );
+    assert_eq!((ran.code, &*ran.err), (0, ""), "{ran:?}");
+}
+
 /// The session of a client that is cut off for 15 s ends only if its timeout is shorter.
 #[test]
 fn the_session_timeout_bounds_apply() {

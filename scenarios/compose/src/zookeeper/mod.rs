@@ -1,6 +1,7 @@
 //! Finds the ZooKeeper ensemble among the services.
 
 mod configuration;
+mod conflicts;
 pub mod recognize;
 pub mod settings;
 
@@ -8,6 +9,7 @@ use crate::Result;
 use crate::node::Node;
 use crate::program_name::valid_name;
 use crate::project::{Project, Service};
+use crate::running_server::RunningServer;
 use zabsim_types::error;
 
 pub const CLIENT_PORT: u32 = 2181;
@@ -26,6 +28,8 @@ pub struct Server<'a> {
     is_observed: bool,
     /// The host of each member that the server's configuration lists.
     peers: Vec<String>,
+    /// The number of those members that are not observers.
+    listed_voters: usize,
     settings: Node,
 }
 
@@ -65,6 +69,10 @@ impl<'a> Server<'a> {
             is_observer: quorum.ends_with(":observer")
                 || settings.text("peertype") == Some("observer"),
             peers: members.iter().map(|it| host(it.1)).collect(),
+            listed_voters: members
+                .iter()
+                .filter(|(_, member)| !member.contains(":observer"))
+                .count(),
             settings,
         })
     }
@@ -101,13 +109,18 @@ fn are_replicas(one: &Service, other: &Service) -> bool {
     controller.is_some() && controller == other.keys.text(CONTROLLER)
 }
 
-/// Returns the settings of the running process of `service`, or else those of another replica's.
-fn observed_settings(service: &Service, declared: &Node, project: &Project) -> Option<Node> {
+/// Returns the ZooKeeper server that a trial has found in `service`, if any.
+fn running_server<'a>(service: &Service, project: &'a Project) -> Option<&'a RunningServer> {
     let servers = &project.inputs.servers;
-    let running = |service: &Service| match service.keys.text("hostname") {
+    match service.keys.text("hostname") {
         Some(hostname) => servers.get(hostname),
         None => (servers.get(&service.name)).or(servers.get(&valid_name(&service.name))),
-    };
+    }
+}
+
+/// Returns the settings of the running process of `service`, or else those of another replica's.
+fn observed_settings(service: &Service, declared: &Node, project: &Project) -> Option<Node> {
+    let running = |service: &Service| running_server(service, project);
     if let Some(own) = running(service) {
         return Some(own.settings(declared));
     }
@@ -124,7 +137,8 @@ fn observed_settings(service: &Service, declared: &Node, project: &Project) -> O
 pub fn ensemble<'a>(project: &'a Project) -> Result<Vec<Server<'a>>> {
     let (inputs, mut others) = (&project.inputs, Vec::new());
     for service in &project.services {
-        if let Some(flavor) = recognize::recognize(service, inputs)? {
+        let runs_server = running_server(service, project).is_some_and(|server| server.is_alone);
+        if let Some(flavor) = recognize::recognize(service, inputs, runs_server)? {
             let declared = configuration::read(service, flavor, project)?;
             let observed = observed_settings(service, &declared, project);
             let is_observed = observed.is_some();
@@ -183,6 +197,7 @@ pub fn ensemble<'a>(project: &'a Project) -> Result<Vec<Server<'a>>> {
     }
     servers.insert(0, first);
     servers.sort_by_key(|it| (it.is_observer, it.id));
+    conflicts::check(&servers, project)?;
     match servers.iter().find(|it| it.service.copies > 1) {
         Some(server) => Err(server.service.keys.error(
             error!("`replicas` and `scale` are not supported for ZooKeeper")

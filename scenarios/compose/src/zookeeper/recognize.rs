@@ -72,8 +72,8 @@ pub fn resembles_server(service: &Service) -> bool {
 }
 
 /// Returns `None` if the service is not a server. Inspects the image only if the service's own
-/// keys do not decide.
-pub fn recognize(service: &Service, inputs: &Inputs) -> Result<Option<Flavor>> {
+/// keys do not decide. `runs_server` is whether a trial has found a server and no other listener.
+pub fn recognize(service: &Service, inputs: &Inputs, runs_server: bool) -> Result<Option<Flavor>> {
     let has = |names: &[&str]| names.iter().any(|it| service.variable(it).is_some());
     // Variables alone are weak evidence, because clients often share an `env_file` with servers.
     let names = format!("{} {}", service.name, base_name(&service.image));
@@ -90,6 +90,9 @@ pub fn recognize(service: &Service, inputs: &Inputs) -> Result<Option<Flavor>> {
     let mut command = service.command_line();
     let is_server = match service.keys.flag("x-zabsim.zookeeper")? {
         Some(stated) => stated,
+        None if runs_server && service.copies == 1 && !command.contains("kafka-server-start") => {
+            true
+        }
         None if command.is_empty() && !is_likely => {
             let image = inputs.image(&service.image).unwrap_or_default();
             command = image.command.join(" ");

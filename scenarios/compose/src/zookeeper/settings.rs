@@ -29,7 +29,7 @@ enum Kind {
 }
 
 /// Each setting's key in a scenario and in a server's configuration.
-const SETTINGS: [(&str, &str, Kind); 20] = [
+const SETTINGS: [(&str, &str, Kind); 21] = [
     ("tick", "ticktime", Kind::Millis),
     ("init_limit", "initlimit", Kind::Count(1, 1_000_000)),
     ("sync_limit", "synclimit", Kind::Count(1, 1_000_000)),
@@ -65,6 +65,11 @@ const SETTINGS: [(&str, &str, Kind); 20] = [
         "outstanding_max",
         "globaloutstandinglimit",
         Kind::Count(1, 1 << 31),
+    ),
+    (
+        "host_connections_max",
+        "maxclientcnxns",
+        Kind::Count(0, 1 << 31),
     ),
     ("skip_acl", "skipacl", Kind::Flag("yes")),
     ("reconfig_enabled", "reconfigenabled", Kind::Flag("true")),
@@ -146,6 +151,13 @@ pub fn server_table(servers: &[Server], inputs: &Inputs) -> Node {
     if servers.iter().any(|it| it.quorum_port != QUORUM_PORT) {
         let ports = servers.iter().map(|it| keys.new_plain(it.quorum_port));
         table.set("quorum_ports", keys.new_list(ports));
+    }
+    let voters = servers.iter().filter(|server| !server.is_observer).count();
+    if servers[0].is_observed && servers[0].listed_voters > voters {
+        table.set(
+            "missing_voters",
+            keys.new_plain((servers[0].listed_voters - voters).min(255)),
+        );
     }
     if let Some((setting, at)) = servers.iter().find_map(Server::setting_that_hides_log) {
         table.set("zab", at.new_plain(false));

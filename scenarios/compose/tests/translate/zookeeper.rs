@@ -151,3 +151,59 @@ fn the_default_workload_suits_older_real_servers() {
     let has = |op: &str| toml.contains(&format!("{op:?}"));
     assert!(has("multi") && !has("check") && !has("add_watch"));
 }
+
+/// Translates the services `a` and `b`, whose commands do not suggest a server, after a trial has
+/// found one in each. Both list `members` voters. `b` has the volume `volume` and the ID `id`.
+fn translate_running(members: u32, volume: &str, id: u32) -> Result<Translation, Error> {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("compose.yaml");
+    let compose = format!(
+        "volumes: {{one: {{}}, two: {{}}}}
+services:
+  a: {{image: box, command: run, volumes: ['one:/data']}}
+  b: {{image: box, command: run, volumes: ['{volume}:/data']}}"
+    );
+    std::fs::write(&file, compose).unwrap();
+    let hosts = (1..=members).zip('a'..);
+    let lines =
+        String::from_iter(hosts.map(|(id, host)| format!("server.{id}={host}:2888:3888\n")));
+    let server = |id: u32| {
+        let files = [
+            ("/zoo.cfg".into(), format!("dataDir=/data/zk\n{lines}")),
+            ("/data/zk/myid".into(), id.to_string()),
+        ];
+        let words = [
+            "java",
+            "org.apache.zookeeper.server.quorum.QuorumPeerMain",
+            "/zoo.cfg",
+        ];
+        zabsim_compose::RunningServer::of(words.into_iter(), &files).unwrap()
+    };
+    let options = zabsim_compose::Options {
+        next: &[],
+        namespace: None,
+        servers: &[("a".into(), server(1)), ("b".into(), server(id))].into(),
+        key_suffix: "",
+        is_credential: |_| false,
+    };
+    zabsim_compose::translate_with_references(&[file], &Machine, options)
+}
+
+#[test]
+fn running_servers_are_recognized_with_their_missing_voters() {
+    for (members, missing) in [(2, "'absent'"), (5, "3")] {
+        let found = translate_running(members, "two", 2).unwrap().toml;
+        let wanted = format!("servers = 2\nserver.missing_voters = {missing}");
+        let [table, wanted] = [&found, &wanted].map(|text| Value::Table(text.parse().unwrap()));
+        assert!(contains(Some(&table), &wanted), "{found}");
+    }
+}
+
+#[test]
+fn servers_that_share_an_id_or_a_directory_are_named() {
+    for (volume, id, problem) in [("two", 1, "myid, 1"), ("one", 2, "data directory")] {
+        let message = translate_running(2, volume, id).unwrap_err().to_string();
+        let expected = format!("`a` and `b` have the same {problem}");
+        assert!(message.contains(&expected), "{message}");
+    }
+}

@@ -48,6 +48,7 @@ pub(super) fn read(
         environment: std::mem::take(&mut layers.common.environment),
         layers,
         quorum_ports: read_ports(&table, "quorum_ports", servers)?,
+        missing_voters: (table.optional("missing_voters", |value| value.int(0, 255))?).unwrap_or(0),
         configuration: match table.get("configuration") {
             None => BTreeMap::new(),
             Some(lines) => lines
@@ -130,6 +131,9 @@ pub(super) fn write(server: &RealServerSettings) -> String {
         ServerProgram::Command(run) => out += &format!("run = {}\n", super::texts::write_list(run)),
     }
     out += &layers::write(&server.layers);
+    if server.missing_voters > 0 {
+        out += &format!("missing_voters = {}\n", server.missing_voters);
+    }
     if !server.quorum_ports.is_empty() {
         out += &format!("quorum_ports = {:?}\n", server.quorum_ports);
     }

@@ -26,18 +26,17 @@ const ACCEPTED: &str = "\
     tickTime initLimit syncLimit snapCount commitLogCount minSessionTimeout maxSessionTimeout \
     autopurge. znode.container.checkIntervalMs znode.container.maxNeverUsedIntervalMs \
     localSessionsEnabled localSessionsUpgradingEnabled reconfigEnabled jute.maxbuffer \
-    globalOutstandingLimit secureClientPort secureClientPortAddress \
+    globalOutstandingLimit maxClientCnxns secureClientPort secureClientPortAddress \
     DigestAuthenticationProvider.superDigest server. group. weight. dynamicConfigFile version \
     peerType dataDir dataLogDir clientPort clientPortAddress quorumListenOnAllIPs admin. 4lw. \
     metricsProvider. audit. jmx. serverCnxnFactory preAllocSize fsync.warningthresholdms";
 
 /// The keys that do not apply, each with the value whose behavior the simulator has.
-const SIMULATED_AS: [(&str, &str); 7] = [
+const SIMULATED_AS: [(&str, &str); 6] = [
     ("forceSync", "yes"),
     ("leaderServes", "yes"),
     ("syncEnabled", "true"),
     ("electionAlg", "3"),
-    ("maxClientCnxns", "0"),
     ("standaloneEnabled", "false"),
     ("sslQuorum", "false"),
 ];
@@ -282,6 +281,7 @@ fn apply_settings(settings: &Properties, ensemble: &mut Ensemble) -> Result<(), 
     if settings.keys().any(|key| key.starts_with("authProvider.")) {
         ensemble.set_providers(access);
     }
+    ensemble.host_connections_max = number("maxClientCnxns", 0, 0, i32::MAX as u32)?;
     let rules = &mut ensemble.rules;
     rules.frame_bytes_max = capped("jute.maxbuffer", 0xf_ffff, 1_000, 1 << 30)? as usize;
     rules.outstanding_max = number("globalOutstandingLimit", 1_000, 1, u32::MAX)?;

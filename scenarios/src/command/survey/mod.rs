@@ -51,12 +51,14 @@ pub(super) fn survey(name: &OsStr, note: &mut dyn FnMut(&str)) -> Result<Survey,
     let has_servers = scenario.plan.ensemble.real_servers.is_some();
     if scenario.is_translated.0 && (has_servers || !scenario.programs.is_empty()) {
         warnings::check_runnable(&scenario)?;
-        let needs_workloads =
+        let mut needs_workloads =
             !scenario.programs.is_empty() && !declarations::declares_property(&scenario);
         let (mut candidates, mut warnings) = (Vec::new(), Vec::new());
         if needs_workloads || has_servers || defaults::has_open_settings(&scenario) {
             note("running once without faults, to see how the services start");
             let trial = observe(&mut scenario, parse, needs_workloads, &mut candidates)?;
+            // The trial may have shown that all programs are ZooKeeper servers.
+            needs_workloads &= !scenario.programs.is_empty();
             warnings = warnings::of_trial(&scenario, &trial);
             if trial.is_complete {
                 defaults::apply(&mut scenario, &trial, note);
@@ -109,8 +111,9 @@ fn observe(
         )
     };
     let is_outdated = reaches_servers(&observed) != reaches_servers(scenario);
+    let had_programs = !scenario.programs.is_empty();
     *scenario = observed;
-    if is_outdated && !scenario.programs.is_empty() {
+    if is_outdated && (had_programs || !scenario.programs.is_empty()) {
         *candidates = find(scenario, None)?;
         trial = trial_run::run(scenario, candidates)?;
     }

@@ -71,7 +71,12 @@ impl Trial {
         let hosts = hosts(scenario);
         let servers = self.listeners.iter().rev().filter_map(|listener| {
             let (name, settings) = hosts.iter().find(|(name, _)| *name == listener.host)?;
-            let server = RunningServer::of(listener.java_options(), &listener.files)?;
+            let mut server = RunningServer::of(listener.java_options(), &listener.files)?;
+            let mut neighbors = self
+                .listeners
+                .iter()
+                .filter(|other| other.host == listener.host);
+            server.is_alone = neighbors.all(|other| other.arguments == listener.arguments);
             Some((settings.hostname.as_ref().unwrap_or(name).clone(), server))
         });
         servers.collect()

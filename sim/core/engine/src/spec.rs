@@ -164,6 +164,8 @@ pub struct RealServerSettings {
     pub layers: Layers,
     /// The ports on which leaders accept learners, in addition to 2888.
     pub quorum_ports: Vec<u16>,
+    /// The number of voters that the servers' own configuration lists, but that do not exist.
+    pub missing_voters: u8,
 }
 
 impl RealServerSettings {
@@ -235,6 +237,7 @@ impl RealServerSettings {
             speaks_zab: true,
             layers: Layers::default(),
             quorum_ports: Vec::new(),
+            missing_voters: 0,
             directory_sync: false,
             file_system: None,
             cpus: None,

@@ -46,6 +46,31 @@ fn read_ten_times() {
     println!("{RESULT}done");
 }
 
+/// Opens a session, and prints whether the server closes a second connection.
+#[test]
+#[ignore = "other tests start it as a program"]
+fn connect_twice() {
+    let _first = Client::connect("s1:2181");
+    let mut second = TcpStream::connect("s1:2181").expect("the server accepts");
+    second
+        .set_read_timeout(Some(Duration::from_millis(500)))
+        .expect("a valid timeout");
+    let is_closed = matches!(std::io::Read::read(&mut second, &mut [0]), Ok(0));
+    println!("{RESULT}closed: {is_closed}");
+}
+
+#[test]
+fn the_connection_limit_applies_to_each_host() {
+    for (limit, is_closed) in [(1, true), (2, false)] {
+        let programs = scenario("connect_twice", "copies = 2");
+        let results = results_of(&format!("host_connections_max = {limit}\n{programs}"));
+        let ends = results
+            .iter()
+            .filter(|line| line.ends_with(&format!("closed: {is_closed}")));
+        assert_eq!(ends.count(), 2, "{limit}: {results:?}");
+    }
+}
+
 /// Connects with TLS three times, 3 s apart, and prints the result of each handshake.
 #[test]
 #[ignore = "other tests start it as a program"]

@@ -131,6 +131,7 @@ pub(super) fn program() -> Value {
 pub(super) fn server() -> Value {
     let keys = keys([
         ("quorum_ports", list(integer())),
+        ("missing_voters", integer()),
         ("configuration", map(text())),
         ("zab", flag()),
     ]);

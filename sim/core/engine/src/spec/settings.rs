@@ -87,7 +87,9 @@ pub const SETTINGS: &[Setting] = settings! {
     "frame_bytes_max" |plan| Number(&mut plan.ensemble.rules.frame_bytes_max, 1_000..=1 << 30),
         "maximum bytes in a request or reply (jute.maxbuffer); a larger one closes the connection";
     "connections_max" |plan| Number(&mut plan.ensemble.rules.connections_max, 0..=COUNT_MAX),
-        "maximum client connections per server (maxClientCnxns); 0 means unlimited";
+        "maximum client connections per server; 0 means unlimited";
+    "host_connections_max" |plan| Number(&mut plan.ensemble.host_connections_max, 0..=COUNT_MAX),
+        "maximum connections from one host to one server (maxClientCnxns); 0 means unlimited";
     "outstanding_max" |plan| Number(&mut plan.ensemble.rules.outstanding_max, 1..=COUNT_MAX),
         "pending requests at which a server stops reading from their clients";
     "leave_broken" |plan| Flag(&mut plan.leave_broken),
@@ -197,6 +199,9 @@ pub struct Ensemble {
     pub min_session_timeout_us: u64,
     /// The longest session timeout that servers grant, in microseconds. 0 means the default.
     pub max_session_timeout_us: u64,
+    /// Maximum number of connections from one host to one server, or 0 for no limit
+    /// (`maxClientCnxns`). Each built-in client and each process of a test is its own host.
+    pub host_connections_max: u32,
     /// Whether every permission check passes. See [`Self::access_control`].
     pub skip_acl: bool,
     /// Whether built-in servers accept reconfigurations even if the plan scripts none.
@@ -336,6 +341,7 @@ impl Ensemble {
             read_only_mode: false,
             min_session_timeout_us: 0,
             max_session_timeout_us: 0,
+            host_connections_max: 0,
             skip_acl: false,
             reconfig_enabled: false,
             auth_providers: AUTH_PROVIDERS[0].to_string(),

@@ -97,6 +97,13 @@ impl Hosts {
         ([own, shared].concat(), ports)
     }
 
+    /// Whether a virtual address leads `host` to `address`. That can be a pod's former address, which
+    /// the host itself never saw.
+    pub(crate) fn is_service_endpoint(&self, host: HostId, address: SocketAddrV4) -> bool {
+        let mut forwards = self.known_forwards.get(&host).into_iter().flatten();
+        forwards.any(|(_, target)| *target == address && address.port() != 0)
+    }
+
     /// Tells the host where the virtual addresses lead, if that has changed.
     pub(super) fn refresh_forwards(&mut self, now: Time, host: HostId) {
         let mut forwards = Vec::new();

@@ -259,15 +259,31 @@ impl Injector<'_> {
         self.orders.push(Order::Server(server, order));
     }
 
+    /// Returns the number of voters that count toward a majority quorum although they do not exist.
+    /// It is 0 if a reconfiguration or a rollout may have changed the list of members.
+    fn missing_voters(&self) -> usize {
+        let ensemble = &self.plan.ensemble;
+        let is_known = ensemble.groups.is_empty()
+            && !self.servers.memberships().was_changed()
+            && (0..self.servers.len()).all(|server| self.pod_change(server).is_none());
+        let servers = ensemble.real_servers.as_ref().filter(|_| is_known);
+        servers.map_or(0, |servers| servers.missing_voters.into())
+    }
+
     /// Fails the run if this fault alone has left no quorum for longer than an election.
     fn check_quorum(&mut self, state: &mut Disruption, is_eviction: bool) {
         let is_present = |server: &usize| state.absent.iter().all(|it| it.0 != *server);
         let present = self.servers.existing_servers().filter(is_present);
         let present = Vec::from_iter(present.map(|it| self.servers[it].id));
         let voters = self.servers.voters();
-        let is_to_blame = voters.len() >= 3
+        let missing = self.missing_voters();
+        let members = voters.len() + missing;
+        let votes = present.iter().filter(|id| voters.contains(id)).count();
+        // No rollout can keep the quorum of two members, but a budget can forbid their eviction.
+        let is_to_blame = members >= if is_eviction { 2 } else { 3 }
             && state.healthy_at_injection == Some(self.faults.injections.len())
-            && !(self.servers.memberships()).is_quorum(present);
+            && (!self.servers.memberships().is_quorum(present)
+                || missing > 0 && 2 * votes <= members);
         state.no_quorum_since = is_to_blame.then(|| state.no_quorum_since.unwrap_or(self.now));
         let has_lasted = |since: Time| self.now.since(since) >= ELECTION_US_MAX;
         let Some(pod) = (self.servers.server_pod(self.hosts.as_deref(), 0))
@@ -284,6 +300,18 @@ impl Injector<'_> {
                 "the removed pods still count toward the quorum; remove them with `reconfig` \
                  before you lower `replicas`"
                     .into(),
+            ),
+            _ if missing > 0 => (
+                "members",
+                format!(
+                    "the configuration lists {members} voters, but only {} exist; remove the others, \
+                     or raise `replicas`",
+                    voters.len()
+                ),
+            ),
+            _ if members == 2 => (
+                "replicas",
+                "two members tolerate no failure; run three".into(),
             ),
             budget if is_eviction && budget.is_none_or(|it| it > tolerated) => (
                 "budget",

@@ -58,7 +58,8 @@ impl Hosts {
                 reports.push(Report::Unready);
             }
             Effect::Output(Output::Connect { to, .. })
-                if self.network.host_at(*to.ip()).is_none() =>
+                if self.network.host_at(*to.ip()).is_none()
+                    && !self.is_service_endpoint(host, *to) =>
             {
                 let former = self.network.former_host_at(*to.ip());
                 let former = former.map(|host| self.names[host].clone());
