@@ -11,14 +11,14 @@ jobs:
     container: { image: "rust:bookworm", options: --init --security-opt seccomp=unconfined }
     steps:
       - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/toolchains
       # The action would keep only parts of the tools that the steps install below target/.
       - uses: Swatinem/rust-cache@v2
         with:
           cache-targets: false
       - run: .ci/run
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: campaign
@@ -32,7 +32,7 @@ jobs:
     container: { image: "rust:bookworm", options: --init --security-opt seccomp=unconfined }
     steps:
       - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/toolchains
       - uses: Swatinem/rust-cache@v2
         with:

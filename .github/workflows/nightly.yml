@@ -24,13 +24,13 @@ jobs:
         --security-opt systempaths=unconfined --cap-add SYS_ADMIN
     steps:
       - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/toolchains
       - uses: Swatinem/rust-cache@v2
         with:
           cache-targets: false
       # Steps use it to install Gradle, Python 3.8 and other versions of Rust.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: .ci/nightly
 
   # This step mounts disk images, which the container above does not allow.
@@ -38,7 +38,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: dtolnay/rust-toolchain@stable
       - run: sudo --preserve-env env "PATH=$PATH" .ci/nightly build crash-states
 
@@ -50,7 +50,7 @@ jobs:
       matrix:
         shard: [1, 2, 3, 4]
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: dtolnay/rust-toolchain@stable
         with:
           components: llvm-tools
@@ -58,7 +58,7 @@ jobs:
       - run: cargo xtask optimized
       - run: python3 -m venv target/examples/python && target/examples/python/bin/pip install kazoo==2.11.0
       # Every shard starts from the same corpus, which earlier campaigns built.
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: corpus
           key: corpus-${{ github.run_id }}
@@ -74,7 +74,7 @@ jobs:
             --seeds "$((GITHUB_RUN_NUMBER * 1000000000)).." --for "$FOR" \
             --shard "$SHARD/4" --recheck 1% --shrink-for 20m --corpus corpus --out night || code=$?
           case "$code" in 0|1|3|4|5|6) ;; *) exit "$code" ;; esac
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: shard-${{ matrix.shard }}
@@ -89,15 +89,15 @@ jobs:
       contents: read
       issues: write
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: dtolnay/rust-toolchain@stable
       - uses: Swatinem/rust-cache@v2
       - run: cargo build --profile night --bin zabsim
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           pattern: shard-*
           path: shards
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: last
           key: night-${{ github.run_id }}
@@ -113,22 +113,22 @@ jobs:
           echo "$code" > exit-code
           mkdir -p last
           cp night/summary.json last/
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v6
         with:
           path: last
           key: night-${{ github.run_id }}
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: corpus
           key: corpus-${{ github.run_id }}
           restore-keys: corpus-
       - run: mkdir -p corpus night/discoveries && cp -r night/discoveries/. corpus/
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v6
         with:
           path: corpus
           key: corpus-${{ github.run_id }}
       - run: target/night/zabsim report night
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: night

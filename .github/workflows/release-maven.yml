@@ -23,10 +23,10 @@ jobs:
           - { runner: macos-latest, platform: macosx-aarch64 }
     runs-on: ${{ matrix.runner }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: dtolnay/rust-toolchain@stable
       - run: cargo install --locked --path scenarios --root installed
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.platform }}
           path: installed/bin/zabsim
@@ -35,13 +35,13 @@ jobs:
     needs: binary
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           path: sim/integrations/java/binaries
       # Artifacts lose their file modes.
       - run: chmod +x sim/integrations/java/binaries/*/zabsim
-      - uses: actions/setup-java@v4
+      - uses: actions/setup-java@v6
         with:
           distribution: temurin
           java-version: 25
@@ -51,7 +51,7 @@ jobs:
       - run: tests/clients/maven/run --zabsim sim/integrations/java/binaries/linux-x86_64/zabsim
       - run: tests/clients/maven/run --slow --zabsim sim/integrations/java/binaries/linux-x86_64/zabsim
       - run: mvn -B -f sim/integrations/java package
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: zabsim-junit
           path: sim/integrations/java/target/*.jar

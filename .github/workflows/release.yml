@@ -24,16 +24,16 @@ jobs:
         --init
     steps:
       - run: apt-get update && apt-get install --yes python3-pip python3-venv && git config --global safe.directory '*'
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: dtolnay/rust-toolchain@stable
         with:
           components: llvm-tools
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       # `cargo xtask portable` installs glibc 2.28 with micromamba.
       - if: matrix.arch == 'x86_64'
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
       - run: cargo xtask dist target/dist
       - name: Check that the tag matches the version
         if: github.ref_type == 'tag'
@@ -43,7 +43,7 @@ jobs:
         run: cargo xtask pytest-simulate --zabsim target/night/zabsim --seeds 50
       - name: Add the architecture to the image's file name
         run: for file in target/dist/*-image.tar.gz; do mv "$file" "${file%-image.tar.gz}-${{ matrix.arch }}-image.tar.gz"; done
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: dist-${{ matrix.arch }}
           path: target/dist
@@ -56,7 +56,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           pattern: dist-*
           merge-multiple: true

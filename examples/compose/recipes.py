@@ -97,6 +97,7 @@ def build_kafka_jars(image: Image) -> None:
 def build_kafka(image: Image) -> None:
     with image.layer("Install Records, and the tools in Apache's layout") as root:
         home = root / "opt/kafka"
+        # The image has Debian's JVM, which is older than the JDK.
         run("javac", "--release", "17", "-proc:none", "-cp", f"{home}/lib/*",
             "-d", home / "classes", "examples/kafka/Records.java")
         install_launchers(home / "bin", ".sh", ROOT / KAFKA_TOOLS)
@@ -127,6 +128,7 @@ def build_solr(image: Image) -> None:
     with image.layer("Install Solr and its launcher") as root:
         home = root / "opt/solr"
         download_jars("examples/solr/pom.xml", home / "lib")
+        # The image has Debian's JVM, which is older than the JDK.
         run("javac", "--release", "17", "-proc:none", "-cp", f"{home}/lib/*",
             "-d", home / "classes", "examples/solr/Node.java")
         run("install", "-D", "-m644", "-t", home / "server/resources",

@@ -16,7 +16,7 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - run: cargo install --locked --profile night --root zabsim-command --git "$ZABSIM_GIT" zabsim-scenarios
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: zabsim-command
           path: zabsim-command/bin
@@ -30,8 +30,8 @@ jobs:
       matrix:
         shard: [1, 2, 3, 4]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           name: zabsim-command
           path: zabsim-command
@@ -47,7 +47,7 @@ jobs:
           test -s shard/summary.json
       # The hosts' files and Python's caches can contain secrets. The former can also have names
       # that an artifact cannot have.
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: shard-${{ matrix.shard }}
@@ -61,16 +61,16 @@ jobs:
     needs: shard
     if: always()
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: zabsim-command
           path: zabsim-command
       - run: chmod +x zabsim-command/zabsim && echo "$PWD/zabsim-command" >> "$GITHUB_PATH"
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           pattern: shard-*
           path: shards
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: last
           key: night-${{ github.run_id }}
@@ -89,11 +89,11 @@ jobs:
           echo "$code" > exit-code
           cp night/summary.json "last/$GITHUB_RUN_NUMBER.json"
           ls last | sort -rn | tail -n +31 | (cd last && xargs rm -f)
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v6
         with:
           path: last
           key: night-${{ github.run_id }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: night

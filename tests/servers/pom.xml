@@ -10,7 +10,8 @@
       <artifactId>zookeeper</artifactId>
       <version>${zookeeper.version}</version>
     </dependency>
-    <!-- The server needs these two, which ZooKeeper declares as provided. -->
+    <!-- The server needs these two, which ZooKeeper declares as provided. These versions also work
+         with its old releases. -->
     <dependency>
       <groupId>io.dropwizard.metrics</groupId>
       <artifactId>metrics-core</artifactId>

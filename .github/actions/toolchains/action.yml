@@ -7,14 +7,14 @@ runs:
     - uses: dtolnay/rust-toolchain@1.100.1
       with:
         components: rustfmt, clippy, llvm-tools
-    - uses: actions/setup-python@v5
+    - uses: actions/setup-python@v7
       with:
         python-version-file: .python-version
-    - uses: actions/setup-go@v5
+    - uses: actions/setup-go@v7
       with:
         go-version-file: examples/go/go.mod
         cache: false
-    - uses: actions/setup-java@v4
+    - uses: actions/setup-java@v6
       with:
         distribution: temurin
         java-version: 25

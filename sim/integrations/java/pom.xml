@@ -17,6 +17,7 @@
   <scm><url>${repository.url}</url></scm>
 
   <properties>
+    <!-- The jar runs in the tested program's JVM, which may be older than the project's. -->
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <!-- The release workflow fills this in. -->
@@ -25,7 +26,7 @@
     <zabsim.binaries>${project.basedir}/binaries</zabsim.binaries>
   </properties>
 
-  <!-- Users choose their own versions of JUnit and Curator. -->
+  <!-- Users choose their own versions of JUnit and Curator. Compiling against JUnit 5 supports 6 too. -->
   <dependencies>
     <dependency>
       <groupId>org.junit.jupiter</groupId>
@@ -60,7 +61,7 @@
       <plugin>
         <groupId>org.codehaus.mojo</groupId>
         <artifactId>build-helper-maven-plugin</artifactId>
-        <version>3.8.0</version>
+        <version>3.9.1</version>
         <executions>
           <execution>
             <goals><goal>add-source</goal></goals>
@@ -85,7 +86,7 @@
         <plugins>
           <plugin>
             <artifactId>maven-source-plugin</artifactId>
-            <version>3.4.0</version>
+            <version>3.5.0</version>
             <configuration><excludeResources>true</excludeResources></configuration>
             <executions><execution><goals><goal>jar-no-fork</goal></goals></execution></executions>
           </plugin>
