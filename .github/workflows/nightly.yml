@@ -105,14 +105,17 @@ jobs:
       # A missing or unfinished shard fails this step, so the previous baseline stays.
       - run: |
           code=0
-          if test -d last; then set -- --after last --allow-known; fi
+          mkdir -p last
+          # A retry restores the cache of its first attempt, so skip this run's own summary.
+          before=$(ls last | sort -n | awk -v now="$GITHUB_RUN_NUMBER" '$1 + 0 < now + 0' | tail -n 1)
+          if test -n "$before"; then set -- --after "last/$before" --allow-known; else set --; fi
           target/night/zabsim merge shards/* --require-complete "$@" --out night || code=$?
           # Indented, so that the output of programs is not rendered as Markdown.
           sed 's/^/    /' night/summary.txt >> "$GITHUB_STEP_SUMMARY"
           case "$code" in 0|1|3|4|5|6) ;; *) exit "$code" ;; esac
           echo "$code" > exit-code
-          mkdir -p last
-          cp night/summary.json last/
+          cp night/summary.json "last/$GITHUB_RUN_NUMBER.json"
+          ls last | sort -rn | tail -n +31 | (cd last && xargs rm -f)
       - uses: actions/cache/save@v6
         with:
           path: last
