@@ -95,6 +95,8 @@ pub(super) struct Constraints {
     pub is_subtree: bool,
     /// The leader's timestamp of each transaction in milliseconds, where a `Stat` reveals it.
     pub times: Lookup<Zxid, i64>,
+    /// The earliest and the latest of those timestamps.
+    pub time_range: Option<(i64, i64)>,
     /// The unanswered updates, grouped by session and in session order.
     pub unanswered: Vec<UnansweredUpdate>,
     /// The sessions, sorted by `SessionLifetime::created_by`. Those of the initial tree come first.
@@ -124,6 +126,7 @@ impl Constraints {
             ephemerals: Lookup::new(),
             is_subtree: false,
             times: Lookup::new(),
+            time_range: None,
             unanswered: Vec::new(),
             lifetimes: Vec::new(),
             initial_sessions: 0,
@@ -210,7 +213,7 @@ impl Constraints {
     /// reveals to `changes`. Does nothing if `reply` has no `Stat`.
     fn record_stat(&mut self, op: &Op, reply: &Reply, changes: &mut Vec<ObservedChange>) {
         if let (Op::Reconfig { .. }, Reply::Reconfigured { stat, .. }) = (op, reply) {
-            self.times.entry(stat.mzxid).or_insert(stat.mtime);
+            self.record_time(stat.mzxid, stat.mtime);
             return;
         }
         let (Some(stat), Some(path)) = (stat_of(reply), path_of(op, reply)) else {
@@ -224,18 +227,24 @@ impl Constraints {
         } = *stat;
         if czxid > Zxid::ZERO {
             self.record_zxid(czxid);
-            self.times.entry(czxid).or_insert(stat.ctime);
+            self.record_time(czxid, stat.ctime);
             add_change(changes, czxid, WatchKind::NodeCreated, path);
         }
         if mzxid > czxid {
             self.record_zxid(mzxid);
-            self.times.entry(mzxid).or_insert(stat.mtime);
+            self.record_time(mzxid, stat.mtime);
             add_change(changes, mzxid, WatchKind::NodeDataChanged, path);
         }
         if pzxid > czxid {
             self.record_zxid(pzxid);
             add_change(changes, pzxid, WatchKind::NodeChildrenChanged, path);
         }
+    }
+
+    fn record_time(&mut self, zxid: Zxid, time_ms: i64) {
+        self.times.entry(zxid).or_insert(time_ms);
+        let (first, last) = self.time_range.unwrap_or((time_ms, time_ms));
+        self.time_range = Some((first.min(time_ms), last.max(time_ms)));
     }
 
     /// Adds the ephemeral nodes that `op` may create to `ephemerals`.

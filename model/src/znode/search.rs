@@ -762,9 +762,22 @@ impl<'h, 'a> Search<'h, 'a> {
     }
 }
 
+/// Whether a node may get older than `age_ms` during `history`, by the servers' observed clocks.
+fn may_outlast(history: &History<'_>, constraints: &Constraints, age_ms: u32) -> bool {
+    let ends = history.events.first().zip(history.events.last());
+    let duration_ms = ends.map_or(0, |(first, last)| last.time.since(first.time) / 1_000);
+    let spread_ms = (constraints.time_range).map_or(0, |(first, last)| first.abs_diff(last));
+    history.initial.is_some() || duration_ms.saturating_add(spread_ms) >= u64::from(age_ms)
+}
+
 /// The model before the first transaction, including the sessions that have no creation in the log.
 fn initial_model(history: &History<'_>, constraints: &Constraints, settings: &Settings) -> Model {
-    let mut model = history.start().model(settings);
+    let mut settings = settings.clone();
+    if !may_outlast(history, constraints, settings.unused_container_ms) {
+        // Every unused container would be a candidate for every gap.
+        settings.unused_container_ms = 0;
+    }
+    let mut model = history.start().model(&settings);
     history.adapt_system_nodes(&mut model);
     if constraints.is_subtree {
         for session in sessions(history, constraints) {

@@ -77,6 +77,25 @@ fn a_request_on_the_root_observes_removals_below_an_initial_container() {
     assert_eq!(verdict(&persistent), Verdict::Fail);
 }
 
+#[test]
+fn an_unused_container_may_disappear_only_if_the_release_removes_it() {
+    let history = include_str!("../../tests/data/initial-container.jsonl");
+    let lines = history.lines().filter(|line| !line.contains("/c/x"));
+    let unused = (Vec::from_iter(lines).join("\n"))
+        .replace(
+            r#""sessions":[[7,6000]],"nodes":2"#,
+            r#""sessions":[],"nodes":1"#,
+        )
+        .replace("[0,0,1]", "[0,0,0]")
+        .replace("4294967302", "4294967301");
+    for (age_ms, verdict) in [(300_000, Verdict::Pass), (0, Verdict::Fail)] {
+        let setting = format!(r#""unused_container_ms":{age_ms}"#);
+        let text = unused.replace(r#""unused_container_ms":0"#, &setting);
+        let recording = read(text.as_bytes(), &mut |_| {}).expect("the history is valid");
+        assert_eq!(check_history(&recording).verdict(), verdict, "{age_ms}");
+    }
+}
+
 /// Quorum loss and session expiry leave many updates with unknown outcomes. Later responses must
 /// guide the search to a log without enumerating all candidates. The third history comes from
 /// ZooKeeper 3.8.0, whose events have no zxid and whose multi replies report a create2 as a create.

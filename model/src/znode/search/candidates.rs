@@ -376,11 +376,11 @@ impl<'h, 'a> Search<'h, 'a> {
             ),
             Candidate::Swept(path) => {
                 let op = Op::DeleteContainer { path: path.clone() };
-                (
-                    self.stamp(SessionId::NONE, zxid),
-                    Xid(0),
-                    Some(Cow::Owned(op)),
-                )
+                let stamp = Stamp {
+                    time_ms: self.model.earliest_sweep_ms(path),
+                    ..self.stamp(SessionId::NONE, zxid)
+                };
+                (stamp, Xid(0), Some(Cow::Owned(op)))
             }
             Candidate::FailedSweep | Candidate::Elsewhere => {
                 (self.stamp(SessionId::NONE, zxid), Xid(0), None)

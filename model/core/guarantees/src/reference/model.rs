@@ -349,6 +349,13 @@ impl Model {
         containers
     }
 
+    /// The first time at which the node at `path` is old enough for a sweep, even if it is a
+    /// container that has never had a child.
+    pub fn earliest_sweep_ms(&self, path: &str) -> i64 {
+        let age_ms = i64::from(self.settings.unused_container_ms) + 1;
+        self.mtime(path).unwrap_or(0).saturating_add(age_ms)
+    }
+
     /// Whether a future sweep could remove a node if the tree does not change.
     pub fn has_sweepable(&self) -> bool {
         !self.sweep_candidates.is_empty() && !self.swept_at(i64::MAX).is_empty()
