@@ -51,11 +51,7 @@ fn read_ten_times() {
 #[ignore = "other tests start it as a program"]
 fn connect_twice() {
     let _first = Client::connect("s1:2181");
-    let mut second = TcpStream::connect("s1:2181").expect("the server accepts");
-    second
-        .set_read_timeout(Some(Duration::from_millis(500)))
-        .expect("a valid timeout");
-    let is_closed = matches!(std::io::Read::read(&mut second, &mut [0]), Ok(0));
+    let is_closed = std::panic::catch_unwind(|| Client::connect("s1:2181")).is_err();
     println!("{RESULT}closed: {is_closed}");
 }
 

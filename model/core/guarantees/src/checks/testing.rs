@@ -10,7 +10,9 @@ mod run;
 
 use super::Options;
 use crate::committed_log::{CommittedLog, CommittedTxn, TxnKind};
-use crate::reference::{AccessContext, InitialTree, Model, Stamp, WatchTable, digest, watch_of};
+use crate::reference::{
+    AccessContext, InitialTree, Model, Settings, Stamp, WatchTable, digest, watch_of,
+};
 pub(super) use ops::*;
 pub(super) use run::{Run, report};
 use std::collections::{BTreeMap, VecDeque};
@@ -126,6 +128,11 @@ impl TestEnsemble {
         TestEnsemble::with_model(Model::new(), 0, clients, replicas)
     }
 
+    /// Like `new`, for one replica with these settings.
+    pub fn with(settings: Settings, clients: usize) -> TestEnsemble {
+        TestEnsemble::with_model(Model::with(settings), 0, clients, 1)
+    }
+
     /// Like `new`, for one replica that starts from `tree`.
     pub fn starting_from(tree: &InitialTree, clients: usize) -> TestEnsemble {
         let model = Model::with_tree(Options::default().settings, tree);
@@ -206,7 +213,10 @@ impl TestEnsemble {
         Run {
             history: self.history,
             witness: self.witness,
-            options: Options::default(),
+            options: Options {
+                settings: self.leader.settings().clone(),
+                ..Options::default()
+            },
         }
     }
 

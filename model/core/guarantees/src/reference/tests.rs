@@ -82,8 +82,22 @@ fn stat(service: &mut Service, path: &str) -> Stat {
 /// In a request, version -1 matches any version. A node whose version has wrapped to -1 is not
 /// special, and still rejects a request that expects another version.
 #[test]
-fn versions_wrap_and_a_node_at_minus_one_still_checks_its_version() {
+fn the_latest_release_skips_the_version_minus_one() {
     let mut service = server(Settings::default());
+    call(&mut service, &create("/a")).expect("the create succeeds");
+    service
+        .model
+        .nodes
+        .get_mut("/a")
+        .expect("the entry exists")
+        .version = -2;
+    call(&mut service, &set("/a", "y", -2)).expect("the version matches");
+    assert_eq!(stat(&mut service, "/a").version, 0);
+}
+
+#[test]
+fn versions_wrap_and_a_node_at_minus_one_still_checks_its_version() {
+    let mut service = server(Settings::of_releases(vec![Release::BASELINE]));
     call(&mut service, &create("/a")).expect("the create succeeds");
     service
         .model
@@ -411,7 +425,7 @@ fn a_server_without_quorum_only_reads() {
 
 #[test]
 fn a_write_uses_the_acls_of_the_state_in_which_it_was_prepared() {
-    let mut service = server(Settings::default());
+    let mut service = server(Settings::of_releases(vec![Release::BASELINE]));
     call(&mut service, &create("/a")).expect("the create succeeds");
     let before = service.model().last_zxid();
     call(&mut service, &set_acl("/a", read_only())).expect("the set succeeds");

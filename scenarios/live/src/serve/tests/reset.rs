@@ -71,13 +71,16 @@ fn change_everything(client: &mut TestClient<'_>) -> [Reply; 2] {
         });
     }
     call(create("/replaced", CreateMode::Container));
-    for path in [
-        "/replaced/child",
-        "/zookeeper/quota/app",
-        "/zookeeper/quota/app/zookeeper_limits",
-    ] {
+    for path in ["/replaced/child", "/zookeeper/quota/app"] {
         call(create(path, CreateMode::Persistent));
     }
+    call(Op::Create {
+        path: "/zookeeper/quota/app/zookeeper_limits".into(),
+        data: Some(b"count=9,bytes=-1".as_slice().into()),
+        mode: CreateMode::Persistent,
+        with_stat: false,
+        acl: Acl::OPEN,
+    });
     for path in ["/app/changed", "/zookeeper/quota", "/"] {
         let acl = Acl::one(Perms::ALL, "digest", "app:hash");
         call(Op::SetAcl {

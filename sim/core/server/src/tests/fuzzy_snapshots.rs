@@ -320,9 +320,13 @@ fn replay_restores_quota_counts_acls_and_sweep_candidates() {
     );
     submit_all(
         &mut live,
-        &quota
-            .each_ref()
-            .map(|path| create(path, CreateMode::Persistent)),
+        &quota.each_ref().map(|path| Op::Create {
+            path: path.as_str().into(),
+            data: Some(b"count=-1,bytes=-1".as_slice().into()),
+            mode: CreateMode::Persistent,
+            with_stat: false,
+            acl: Acl::OPEN,
+        }),
     );
     let begun = live.db.applied();
     let mut writer = SnapshotWriter::new(SnapshotId(1), begun);

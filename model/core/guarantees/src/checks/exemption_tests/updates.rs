@@ -1,6 +1,8 @@
 //! Tests the exemptions in the checks of updates, permissions and quotas.
 
 use super::*;
+use crate::reference::Settings;
+use zabsim_types::release::Release;
 
 /// The delay between a change and a later request that the leader checks against the old state.
 #[derive(Clone, Copy, Debug)]
@@ -29,9 +31,9 @@ const LAGS: [(Delay, bool); 3] = [
     (Delay::Failover, false),
 ];
 
-/// A run in which a write succeeds under an ACL that was replaced `delay` earlier.
+/// A run of ZooKeeper 3.9.5 in which a write succeeds under an ACL that was replaced `delay` earlier.
 fn run_with_stale_acl(delay: Delay) -> Run {
-    let mut ensemble = TestEnsemble::new(2, 1);
+    let mut ensemble = TestEnsemble::with(Settings::of_releases(vec![Release::BASELINE]), 2);
     let before = ensemble.execute(1, create("/a"));
     ensemble.execute(1, set_acl("/a", Acl::one(Perms::READ, "world", "anyone")));
     delay.apply(&mut ensemble);
@@ -45,6 +47,13 @@ fn a_real_leader_may_use_an_old_acl_only_while_the_new_one_can_be_in_flight() {
     for (delay, is_legal) in LAGS {
         assert_verdict(&run_with_stale_acl(delay), "linearizable-writes", is_legal);
     }
+}
+
+#[test]
+fn a_leader_of_the_latest_release_never_uses_an_old_acl() {
+    let mut run = run_with_stale_acl(Delay::Zxids(0));
+    run.options.settings = Settings::default();
+    assert_verdict(&run, "linearizable-writes", false);
 }
 
 #[test]
@@ -151,18 +160,24 @@ fn the_servers_remove_no_node_that_has_just_gained_a_child() {
     assert_eq!(violated(&run), ["linearizable-writes"]);
 }
 
+/// Creates `/a` with a quota that has no limit.
+fn create_quota(ensemble: &mut TestEnsemble) {
+    ensemble.execute(1, create("/a"));
+    ensemble.execute(1, create("/zookeeper/quota/a"));
+    for name in ["zookeeper_limits", "zookeeper_stats"] {
+        let mut op = create(&format!("/zookeeper/quota/a/{name}"));
+        if let Op::Create { data, .. } = &mut op {
+            *data = Some(b"count=-1,bytes=-1".as_slice().into());
+        }
+        ensemble.execute(1, op);
+    }
+}
+
 #[test]
 fn quota_statistics_include_the_nodes_that_an_expiry_deletes() {
     const STATS: &str = "/zookeeper/quota/a/zookeeper_stats";
     let mut ensemble = TestEnsemble::new(2, 1);
-    for path in [
-        "/a",
-        "/zookeeper/quota/a",
-        "/zookeeper/quota/a/zookeeper_limits",
-        STATS,
-    ] {
-        ensemble.execute(1, create(path));
-    }
+    create_quota(&mut ensemble);
     ensemble.execute(2, ephemeral("/a/e"));
     ensemble.execute(1, get(STATS));
     ensemble.disconnect(2);
@@ -179,14 +194,7 @@ fn quota_statistics_include_the_nodes_that_an_expiry_deletes() {
 fn a_write_that_exceeds_a_hard_quota_is_found() {
     let mut ensemble = TestEnsemble::new(1, 1);
     let limits = "/zookeeper/quota/a/zookeeper_limits";
-    for path in [
-        "/a",
-        "/zookeeper/quota/a",
-        limits,
-        "/zookeeper/quota/a/zookeeper_stats",
-    ] {
-        ensemble.execute(1, create(path));
-    }
+    create_quota(&mut ensemble);
     ensemble.execute(1, set(limits, "count=-1,bytes=-1=;countHardLimit=1"));
     ensemble.execute(1, create("/a/x"));
     let mut run = ensemble.finish();

@@ -49,7 +49,7 @@ fn a_used_container_is_removed_when_empty() {
     let mut b = Fixture::new();
     b.create("/c", CreateMode::Container);
     b.apply_all();
-    b.now = ms(1_000_000);
+    b.now = ms(299_000);
     assert!(due_paths(&b).is_empty(), "it waits for its first child");
     b.create("/c/e", Ephemeral);
     b.apply_all();
