@@ -177,6 +177,35 @@ fn a_process_that_never_recovers_from_a_fault_fails_the_test() {
 }
 
 #[test]
+fn a_task_that_a_destructor_spawns_does_not_outlive_its_process() {
+    struct Cleanup(Count);
+    impl Drop for Cleanup {
+        fn drop(&mut self) {
+            let runs = self.0.clone();
+            Sim::current().spawn_local(async move { runs.add() });
+        }
+    }
+    let script = r#"fault = [{ at = "2s", do = { restart = "app" } }]"#;
+    zabsim::ensemble(3)
+        .script(script)
+        .simulate([1], |sim| async move {
+            let (starts, cleanups) = (Count::default(), Count::default());
+            let counts = (starts.clone(), cleanups.clone());
+            sim.process("app", move |_| {
+                counts.0.add();
+                let cleanup = (counts.0.get() == 1).then(|| Cleanup(counts.1.clone()));
+                async move {
+                    let _cleanup = cleanup;
+                    std::future::pending().await
+                }
+            });
+            sim.sleep(ms(5_000)).await;
+            assert_eq!((starts.get(), cleanups.get()), (2, 0));
+            Ok(())
+        });
+}
+
+#[test]
 fn a_panic_of_a_destructor_fails_the_test() {
     struct Bomb;
     impl Drop for Bomb {

@@ -128,6 +128,8 @@ impl Madsim {
     }
 
     pub(super) fn with_seed(seed: u64) -> Madsim {
+        // The first hasher of a process takes random bytes, which would shift those of that run.
+        _ = ahash::RandomState::new();
         let runtime = Runtime::with_seed_and_config(seed, madsim::Config::default());
         Madsim {
             clock: runtime.block_on(async { TimeHandle::current() }),

@@ -333,15 +333,11 @@ impl Simulator {
 
     /// Performs one request. The response is immediate, unless the request is to wait.
     fn handle_request(&mut self, channel: &TestChannel, request_id: u32, request: TestRequest) {
+        // An earlier request of the same batch may have stopped the process.
+        if (request.owner()).is_some_and(|index| !self.clients.is_process_running(index)) {
+            return;
+        }
         let response = match request {
-            // The process has crashed or exited since it made the request.
-            TestRequest::Client(Some(index))
-            | TestRequest::Spawn(_, Some(index), _)
-            | TestRequest::Connect(_, Some(index), _)
-                if !self.clients.is_process_running(index) =>
-            {
-                return;
-            }
             TestRequest::Client(owner) => {
                 let client = self.client_context().new_test_client(owner);
                 TestResponse::Client(self.clients[client].port.client())

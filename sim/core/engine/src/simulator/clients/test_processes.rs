@@ -118,6 +118,7 @@ impl Clients {
         });
         self.check_test_tasks(now, control);
         self.test_driver().forget_tasks(index);
+        self.test_driver().channel.discard_requests_of(index);
         self.has_runnable_tasks = true;
     }
 

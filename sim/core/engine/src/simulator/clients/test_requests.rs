@@ -67,6 +67,16 @@ pub(crate) enum TestRequest {
     Close(ConnectionId),
 }
 
+impl TestRequest {
+    /// Returns the index of the process that will own the task, client or connection, if any.
+    pub(crate) fn owner(&self) -> Option<usize> {
+        match self {
+            Self::Client(owner) | Self::Spawn(_, owner, _) | Self::Connect(_, owner, _) => *owner,
+            _ => None,
+        }
+    }
+}
+
 /// The way in which the main task of a test's process has ended.
 pub(crate) enum ProcessEnd {
     Returned,
@@ -315,6 +325,15 @@ impl TestChannel {
         let mut inner = self.lock();
         inner.now = now;
         std::mem::take(&mut inner.requests)
+    }
+
+    /// Discards the pending requests of a process that has stopped, such as the tasks that its
+    /// destructors have spawned. Otherwise its next start would inherit them.
+    pub(crate) fn discard_requests_of(&self, process: usize) {
+        let is_own = |(_, request): &mut (u32, TestRequest)| request.owner() == Some(process);
+        let discarded = Vec::from_iter(self.lock().requests.extract_if(.., is_own));
+        // A destructor of a task may need the lock.
+        drop(discarded);
     }
 
     /// Delivers the response to the request with ID `request_id` and wakes its task.
