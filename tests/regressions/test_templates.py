@@ -115,7 +115,7 @@ def test_the_gitlab_template_shares_no_name_with_the_jobs_of_a_project():
 
 
 def run_crontab(home, stub):
-    """Run the guide's crontab with a `zabsim` that executes `stub`, or with none if that is empty."""
+    """Run the guide's crontab with a `zabsim` that executes `stub`, unless that is empty."""
     guide = (HERE.parents[1] / "docs/guides/campaigns.md").read_text()
     [command] = re.findall(r"(?m)^0 22 \* \* \* +(.*)", guide)
     [script] = re.findall(r"(?s)```bash\n(.*?)```", guide)

@@ -168,7 +168,7 @@ pub(super) fn read_stored(
                     "missing header; skipping the runs up to the next one".into(),
                 ));
             }
-            Err(ParseError::UnsupportedSchema(reason)) => return Err(with_location(reason.into())),
+            Err(ParseError::UnsupportedSchema(reason)) => return Err(with_location(reason)),
             Err(ParseError::Damaged(reason)) if begins_with(text, b"\"charter\"") => {
                 state = HeaderState::Lost;
                 damaged.push(with_location(error!(

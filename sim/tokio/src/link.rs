@@ -22,8 +22,11 @@ pub(crate) type Tls = tokio_rustls::TlsConnector;
 #[cfg(not(feature = "tls"))]
 pub(crate) type Tls = std::convert::Infallible;
 
+/// An attempt to connect.
+type Dial = Pin<Box<dyn Future<Output = io::Result<Box<dyn Stream>>> + Send>>;
+
 enum Socket {
-    Connecting(Pin<Box<dyn Future<Output = io::Result<Box<dyn Stream>>> + Send>>),
+    Connecting(Dial),
     Open(Box<dyn Stream>),
 }
 

@@ -38,7 +38,7 @@ pub(super) fn decide_by_applying<M: Model>(
     calls: &[Recorded<M::Op, M::Output>],
 ) -> Decision {
     // A short history gets the complete search, which also verifies `is_read`.
-    if calls.len() > SHORT_HISTORY_MAX && quick_order::exists(initial, calls) {
+    if calls.len() > SHORT_HISTORY_MAX && quick_order::exists(initial, M::apply, calls) {
         return Decision::Legal;
     }
     // Equal calls share a number, because the search then tries only one of their orders.
@@ -152,5 +152,52 @@ impl<M: Model> Numbered for Applied<'_, M> {
 
     fn bytes(&self) -> usize {
         self.states.bytes + self.steps.len() * size_of::<((u32, u32), Step)>()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use zabsim_linearizability::Position;
+
+    /// A register whose operation is the value to write, or `None` to read.
+    #[derive(Clone, PartialEq, Debug)]
+    struct Cell(u64);
+
+    impl Model for Cell {
+        type Op = Option<u64>;
+        type Output = Option<u64>;
+
+        fn apply(&mut self, op: &Option<u64>) -> Option<u64> {
+            self.0 = op.unwrap_or(self.0);
+            op.is_none().then_some(self.0)
+        }
+    }
+
+    #[test]
+    fn the_quick_order_accepts_only_what_the_complete_search_accepts() {
+        let (mut accepted, mut rejected) = (0, 0);
+        for seed in 0..400 {
+            let mut stream = zabsim_random::Stream::new(seed, "test", 0);
+            let calls = Vec::from_iter((0..8).map(|index: Position| {
+                let mut below = |bound: u64| stream.next_u64() % bound;
+                let (op, is_known, seen) =
+                    ((below(2) == 0).then(|| below(3)), below(5) > 0, below(3));
+                let end = 100 * (index + below(3) as Position) + 1 + index;
+                Recorded {
+                    op,
+                    invoked: 100 * index,
+                    completed: is_known.then_some((end, op.is_none().then_some(seen))),
+                }
+            }));
+            let is_legal = matches!(decide_by_applying(&Cell(0), &calls), Decision::Legal);
+            let is_found = quick_order::exists(&Cell(0), Cell::apply, &calls);
+            assert!(is_legal || !is_found, "seed {seed}");
+            (accepted, rejected) = (
+                accepted + u32::from(is_found),
+                rejected + u32::from(!is_legal),
+            );
+        }
+        assert!(accepted > 40 && rejected > 40, "{accepted} {rejected}");
     }
 }

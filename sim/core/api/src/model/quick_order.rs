@@ -4,7 +4,6 @@
 //! one backtracks only over the latest calls, which is enough for most legal histories. It proves
 //! nothing if it fails.
 
-use super::definition::Model;
 use super::search::Recorded;
 use std::collections::{BTreeSet, VecDeque};
 use zabsim_linearizability::Position;
@@ -20,8 +19,10 @@ const ATTEMPTS_PER_CALL: usize = 30;
 const OPEN_IN_A_ROW_MAX: usize = 2;
 
 /// A partial order of calls.
-struct Order<'a, M: Model> {
-    calls: &'a [Recorded<M::Op, M::Output>],
+struct Order<'a, M, Op, Output> {
+    /// Performs an operation on a state.
+    apply: fn(&mut M, &Op) -> Output,
+    calls: &'a [Recorded<Op, Output>],
     /// The index of each placed call, and its rank among the candidates for its place.
     placed: Vec<(usize, usize)>,
     /// The indexes of the other calls: those with a result, also by its position, and those without.
@@ -33,8 +34,13 @@ struct Order<'a, M: Model> {
 }
 
 /// Whether an order was found that explains all results of `calls`.
-pub(super) fn exists<M: Model>(initial: &M, calls: &[Recorded<M::Op, M::Output>]) -> bool {
+pub(super) fn exists<M: Clone, Op, Output: PartialEq>(
+    initial: &M,
+    apply: fn(&mut M, &Op) -> Output,
+    calls: &[Recorded<Op, Output>],
+) -> bool {
     let mut order = Order {
+        apply,
         calls,
         placed: Vec::new(),
         known: BTreeSet::new(),
@@ -49,7 +55,7 @@ pub(super) fn exists<M: Model>(initial: &M, calls: &[Recorded<M::Op, M::Output>]
             break;
         }
         if let Some(index) = order.candidate(rank) {
-            let output = state.apply(&calls[index].op);
+            let output = apply(&mut state, &calls[index].op);
             if calls[index]
                 .output()
                 .is_none_or(|recorded| *recorded == output)
@@ -72,7 +78,7 @@ pub(super) fn exists<M: Model>(initial: &M, calls: &[Recorded<M::Op, M::Output>]
     order.known.is_empty()
 }
 
-impl<M: Model> Order<'_, M> {
+impl<M: Clone, Op, Output> Order<'_, M, Op, Output> {
     /// Returns the call of this rank among those that can come next. Calls with a result come first.
     fn candidate(&self, rank: usize) -> Option<usize> {
         let (due, _) = self.due.first()?;
@@ -110,56 +116,8 @@ impl<M: Model> Order<'_, M> {
         self.copies.retain(|(count, _)| *count <= self.placed.len());
         let (count, mut state) = self.copies.back()?.clone();
         for (index, _) in &self.placed[count..] {
-            state.apply(&self.calls[*index].op);
+            (self.apply)(&mut state, &self.calls[*index].op);
         }
         Some(state)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::definition::decide_by_applying;
-    use super::super::search::Decision;
-    use super::*;
-
-    /// A register whose operation is the value to write, or `None` to read.
-    #[derive(Clone, PartialEq, Debug)]
-    struct Cell(u64);
-
-    impl Model for Cell {
-        type Op = Option<u64>;
-        type Output = Option<u64>;
-
-        fn apply(&mut self, op: &Option<u64>) -> Option<u64> {
-            self.0 = op.unwrap_or(self.0);
-            op.is_none().then_some(self.0)
-        }
-    }
-
-    #[test]
-    fn it_accepts_only_what_the_complete_search_accepts() {
-        let (mut accepted, mut rejected) = (0, 0);
-        for seed in 0..400 {
-            let mut stream = zabsim_random::Stream::new(seed, "test", 0);
-            let calls = Vec::from_iter((0..8).map(|index: Position| {
-                let mut below = |bound: u64| stream.next_u64() % bound;
-                let (op, is_known, seen) =
-                    ((below(2) == 0).then(|| below(3)), below(5) > 0, below(3));
-                let end = 100 * (index + below(3) as Position) + 1 + index;
-                Recorded {
-                    op,
-                    invoked: 100 * index,
-                    completed: is_known.then_some((end, op.is_none().then_some(seen))),
-                }
-            }));
-            let is_legal = matches!(decide_by_applying(&Cell(0), &calls), Decision::Legal);
-            let is_found = exists(&Cell(0), &calls);
-            assert!(is_legal || !is_found, "seed {seed}");
-            (accepted, rejected) = (
-                accepted + u32::from(is_found),
-                rejected + u32::from(!is_legal),
-            );
-        }
-        assert!(accepted > 40 && rejected > 40, "{accepted} {rejected}");
     }
 }
