@@ -96,6 +96,8 @@ def test_a_bug_is_found_shrunk_replayed_adopted_and_verified(workspace, tmp_path
     for search in [{"ZABSIM_SEEDS": "1..1"}, {"ZABSIM_FOR": "1ms"}]:
         assert "zabsim-regressions/bug.toml fails" in other.test(101, name, **search)
     other.test(0, name, ZABSIM_SEED="1")
+    other.edit(calm.replace(f"fn {name}()", "fn renamed()"))
+    assert "this test has its failure" in other.test(101, "renamed")
 
     other.edit(FIXED)
     other.test(0, name)
@@ -107,6 +109,9 @@ def test_a_bug_is_found_shrunk_replayed_adopted_and_verified(workspace, tmp_path
         assert "bug.toml did not run" in other.test(0, name)
     other.edit(FIXED.replace(f"fn {name}()", "fn renamed()"))
     assert "did not run the simulation" in other.run(2, ZABSIM, "verify", regressions)
+    assert "warning: the regression" in other.test(0, "renamed")
+    assert "undecided: the regression" in other.test(101, "renamed", NEXTEST="1")
+    assert "undecided: the regression" in other.run(101, "cargo", "test", "--test=the-lock")
 
 
 @pytest.mark.slow

@@ -132,7 +132,8 @@ fn a_seed_that_does_not_reproduce_fails() {
         &[
             "does not reproduce",
             "reader requests exists /execution-0",
-            "/execution-1",
+            "/execution-2",
+            "reader starts to wait in processes::accidents::a_seed_that_does_not_reproduce_fails",
             "HashMap",
             "select!",
         ],
@@ -140,13 +141,26 @@ fn a_seed_that_does_not_reproduce_fails() {
 }
 
 #[test]
+fn a_lazy_static_may_change_the_first_execution() {
+    static TABLE: std::sync::OnceLock<u64> = std::sync::OnceLock::new();
+    zabsim::simulate([1], |sim| async move {
+        use zabsim::rand::RngExt;
+        TABLE.get_or_init(|| sim.rng().random());
+        let path = format!("/{}", sim.rng().random::<u64>());
+        sim.connect().await.exists(&path).await?;
+        Ok(())
+    });
+}
+
+#[test]
 fn a_wake_up_from_another_thread_fails() {
     let (wakers, received) = std::sync::mpsc::channel::<std::task::Waker>();
     let (done, awaited) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
-        received
-            .iter()
-            .try_for_each(|waker| done.send(waker.wake()))
+        received.iter().try_for_each(|waker| {
+            waker.wake();
+            done.send(())
+        })
     });
     let awaited = std::sync::Arc::new(std::sync::Mutex::new(awaited));
     let message = failure(|| {
@@ -394,7 +408,6 @@ fn blocked() {
         let mutex = Rc::new(std::sync::Mutex::new(()));
         for name in ["one", "two"] {
             let mutex = mutex.clone();
-            #[expect(clippy::await_holding_lock, reason = "it is the mistake")]
             sim.process(name, move |client| {
                 let mutex = mutex.clone();
                 async move {

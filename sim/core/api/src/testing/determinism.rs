@@ -1,5 +1,6 @@
 //! Explains why two executions of one seed differ.
 
+use super::evidence;
 use zabsim_engine::record::operation_text::describe_op;
 use zabsim_engine::run::RunOutcome;
 use zabsim_types::text::{quoted, short};
@@ -8,6 +9,9 @@ use zabsim_types::{HistoryEvent, HistoryKind, Time};
 /// The maximum length of an event's description, in characters.
 const EVENT_CHARS_MAX: usize = 160;
 
+/// The maximum number of places in the test's code that a difference shows.
+const PLACES_MAX: usize = 4;
+
 /// The usual causes, and their remedies.
 pub(super) const HINTS: &str = "\
 hint: the usual causes are the order of a HashMap or HashSet, `tokio::select!` without `biased;`, \
@@ -15,6 +19,7 @@ rand's thread generator, the real clock, and state that outlives a run
 hint: RUSTFLAGS=\"--cfg madsim --cfg tokio_unstable\" makes the first four follow the seed";
 
 /// Describes the first event in which two executions differ, or returns `None` if they are equal.
+/// If `second` was recorded, this adds the places of the test's code at that time.
 pub(super) fn difference(first: &RunOutcome, second: &RunOutcome) -> Option<String> {
     let (one, other) = (&first.report, &second.report);
     if (&one.trace_hash, one.verdict) == (&other.trace_hash, other.verdict) {
@@ -41,6 +46,7 @@ pub(super) fn difference(first: &RunOutcome, second: &RunOutcome) -> Option<Stri
     } else {
         in_timeline
     };
+    let places = earliest[1].as_ref().map(|(at, _)| places_at(second, *at));
     let lines = [first, second]
         .into_iter()
         .zip(earliest)
@@ -53,9 +59,22 @@ pub(super) fn difference(first: &RunOutcome, second: &RunOutcome) -> Option<Stri
         });
     let lines = Vec::from_iter(lines);
     Some(format!(
-        "the seed does not reproduce: two executions differ\n  first:  {}\n  second: {}\n{HINTS}",
-        lines[0], lines[1]
+        "the seed does not reproduce: two executions differ\n  first:  {}\n  second: {}{}\n{HINTS}",
+        lines[0],
+        lines[1],
+        places.unwrap_or_default()
     ))
+}
+
+/// Returns the section with the waits that begin or end at `time`, and the other activities then.
+fn places_at(run: &RunOutcome, time: Time) -> String {
+    let places = run.test.places.iter();
+    let current = places.filter(|(_, place)| place.at == time || place.until == Some(time));
+    let lines = current.filter_map(|(who, place)| evidence::describe(who, place));
+    match Vec::from_iter(lines.take(PLACES_MAX)).join("\n") {
+        lines if lines.is_empty() => lines,
+        lines => format!("\nin your code:\n{lines}"),
+    }
 }
 
 fn describe(run: &RunOutcome, event: &HistoryEvent) -> (Time, String) {

@@ -74,6 +74,7 @@ fn places(outcome: &RunOutcome) -> Vec<String> {
     for activity in [
         Activity::LostRequest,
         Activity::ReadsWallClock,
+        Activity::ChecksHold,
         Activity::Claims,
     ] {
         let mut seen = BTreeSet::new();
@@ -91,20 +92,21 @@ fn places(outcome: &RunOutcome) -> Vec<String> {
     let lines = shown
         .into_iter()
         .chain(waits.take(WAITS_MAX))
-        .filter_map(|(who, place)| {
-            let verb = match place.activity {
-                Activity::LostRequest => "loses a request",
-                Activity::ReadsWallClock => "reads the wall clock",
-                Activity::Claims => "makes a claim",
-                Activity::Waits(_) => "starts to wait",
-            };
-            Some(format!(
-                "  {} {who} {verb} in {}",
-                place.at,
-                own_frames(&place.stack)?
-            ))
-        });
+        .filter_map(|(who, place)| describe(who, place));
     lines.collect()
+}
+
+/// Describes in one line what `who` did at a place. `None` if the test's code is not on its stack.
+pub(super) fn describe(who: &str, place: &Place) -> Option<String> {
+    let verb = match place.activity {
+        Activity::LostRequest => "loses a request",
+        Activity::ReadsWallClock => "reads the wall clock",
+        Activity::ChecksHold => "checks its hold",
+        Activity::Claims => "makes a claim",
+        Activity::Waits(_) => "starts to wait",
+    };
+    let frames = own_frames(&place.stack)?;
+    Some(format!("  {} {who} {verb} in {frames}", place.at))
 }
 
 /// Returns the time after which nothing can have caused the violation.

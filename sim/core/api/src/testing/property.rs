@@ -177,7 +177,7 @@ impl<S: Strategy<Value = (Setup, T)>, T: Clone + Debug + Sync> Property<'_, S, T
                 })?;
             }
         }
-        Ok(())
+        super::regressions::require_tests(&self.reporter, &|_| false)
     }
 
     fn tree(&self, seed: u64) -> Result<S::Tree, Error> {

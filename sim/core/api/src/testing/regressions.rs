@@ -3,6 +3,7 @@
 //! A regression belongs to a source location. A location can be reached with other inputs, as under
 //! proptest, and each of them gets the regressions that fit it.
 
+use super::reporter::Reporter;
 use super::{assertions, call, store};
 use serde_json::Value;
 use std::cell::RefCell;
@@ -39,7 +40,14 @@ impl Drop for Uses {
 }
 
 /// Fails if a regression of this package names a test that does not exist.
-pub(super) fn require_tests(call: &TestCall) -> Result<(), Error> {
+///
+/// If the user has selected tests by name, the regression may belong to none of them. It then gets
+/// only a warning, unless `reproduces` shows that this test has its failure.
+pub(super) fn require_tests(
+    reporter: &Reporter,
+    reproduces: &dyn Fn(&Record) -> bool,
+) -> Result<(), Error> {
+    let call = &reporter.test;
     for (file, record) in store::all_regressions()? {
         let wanted = &record.test;
         let has_same_build = wanted.target == call.target && wanted.features == call.features;
@@ -52,20 +60,32 @@ pub(super) fn require_tests(call: &TestCall) -> Result<(), Error> {
             }
             false => !may_have_target(&wanted.target),
         };
-        if is_orphan {
-            let file = store::relative_to_working_dir(&file);
-            return Err(error!(
-                "undecided: the regression {} belongs to the test `{}`, which does not exist",
-                file.display(),
-                shown(&wanted.name)
-            )
-            .hint(
-                "if the test or its file was renamed, change `name` or `target` in that file; \
-                 otherwise delete it",
-            ));
+        if !is_orphan {
+            continue;
+        }
+        let problem = format!(
+            "the regression {} belongs to the test `{}`, which does not exist",
+            store::relative_to_working_dir(&file).display(),
+            shown(&wanted.name)
+        );
+        let hint = "if the test or its file was renamed, change `name` or `target` in that file; \
+                    otherwise delete it";
+        if reproduces(&record) {
+            return Err(error!("{problem}, and this test has its failure").hint(hint));
+        } else if !is_selected_by_name(&call.name) {
+            return Err(error!("undecided: {problem}").hint(hint));
+        } else if call::is_new_warning(&problem) {
+            reporter.warn(&format!("warning: {problem}\nhint: {hint}"));
         }
     }
     Ok(())
+}
+
+/// Whether the user has passed a filter that matches the test `name`. nextest always passes one.
+fn is_selected_by_name(name: &str) -> bool {
+    let mut arguments = std::env::args_os().skip(1);
+    call::env_var("NEXTEST").is_none()
+        && arguments.any(|argument| argument.to_str().is_some_and(|part| name.contains(part)))
 }
 
 /// Whether the workspace has a target with this crate name, or Cargo cannot be asked.

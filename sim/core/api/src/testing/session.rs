@@ -5,7 +5,6 @@ use super::call::{self, SavedFailure, env_var};
 use super::exercise::Exercise;
 use super::reporter::{Address, Failure, Reporter, describe_violation, summary};
 use super::{branch, determinism, evidence, regressions, requests, shrinking, store, verify};
-use std::borrow::Cow;
 use std::panic::{Location, resume_unwind};
 use std::path::Path;
 use std::sync::Arc;
@@ -59,6 +58,10 @@ pub(super) fn scripted(test: &Case, script: Option<&Script>) -> Result<Case, Err
         .map_or(Ok(test.clone()), |it| test.with_script(it))
         .map_err(|error| error!("invalid script: {error}"))
 }
+
+/// How often a failed seed is repeated. A failure that needs one order of a `HashMap` can easily
+/// recur once by chance.
+const FAILURE_REPETITIONS: usize = 6;
 
 /// How often a seed that behaved differently among concurrent runs is repeated alone.
 const SUSPECT_REPETITIONS: usize = 20;
@@ -166,9 +169,18 @@ impl Session<'_> {
         }
         summary.account.summary().inspect(|it| reporter.print(it));
         match &summary.conclusion.errors[..] {
-            [] => Ok(()),
+            [] if self.variables.seed.is_some() => Ok(()),
+            [] => regressions::require_tests(reporter, &|record| self.reproduces(record)),
             errors => Err(shown(&errors.join("\n")).to_string().into()),
         }
+    }
+
+    /// Whether the script of another test's `record` gives its failure in this test.
+    fn reproduces(&self, record: &Record) -> bool {
+        self.test.with_script(&record.script).is_ok_and(|case| {
+            let failure = case.failure(&(self.code)(case.variation())(None, false));
+            failure.is_some_and(|failure| record.describes(&failure))
+        })
     }
 
     fn on_branch(&self, reporter: &Reporter, test: &Case, text: &str) -> Result<Case, Error> {
@@ -195,7 +207,6 @@ impl Session<'_> {
     }
 
     pub(super) fn run_regressions(&self, reporter: &Reporter) -> Result<(), Error> {
-        regressions::require_tests(&reporter.test)?;
         for (file, case) in regressions::select(&reporter.test, &self.test)? {
             let selection = Selection::chosen(case.seed..=case.seed);
             let result = self.run_set(reporter, &case, &selection, Source::Regression(&file));
@@ -224,8 +235,7 @@ impl Session<'_> {
         };
         // A seed that is not deterministic looks the same, but must not get another chance.
         let alone = (self.code)(case.variation())(None, false);
-        if let Some(difference) = (0..SUSPECT_REPETITIONS).find_map(|_| self.repeat(&case, &alone))
-        {
+        if let Some(difference) = self.instability(&case, &alone) {
             return Err(not_reproducible(&address, &difference));
         }
         match run(sequential)? {
@@ -280,9 +290,9 @@ impl Session<'_> {
                     .failure()
                     .filter(|it| it.reason != Reason::Violation)
                     .map(|it| &*it.summary);
-                let difference = (is_closure && first.is_none())
-                    .then(|| self.repeat(&run.case, &run.outcome))
-                    .flatten();
+                let difference = (0..FAILURE_REPETITIONS)
+                    .filter(|_| is_closure && first.is_none())
+                    .find_map(|_| self.repeat(&run.case, &run.outcome));
                 if may_interfere && (reason.is_some() || difference.is_some()) {
                     return suspect = Some((run.case.clone(), address));
                 }
@@ -351,10 +361,15 @@ impl Session<'_> {
             if let Some((case, outcome, address)) = repeated
                 && let Some(difference) = self.repeat(&case, &outcome)
             {
-                return match may_interfere {
-                    true => Ok(Attempt::Disturbed((case, address).into())),
-                    false => Err(not_reproducible(&address, &difference)),
-                };
+                if may_interfere {
+                    return Ok(Attempt::Disturbed((case, address).into()));
+                }
+                // The first execution in a process also initializes the lazy statics, which may take
+                // random numbers from it.
+                let later = (self.code)(case.variation())(None, false);
+                if later.report.violation.is_some() || self.instability(&case, &later).is_some() {
+                    return Err(not_reproducible(&address, &difference));
+                }
             }
             if !is_regression {
                 reporter.report_exercise(&exercise, self.variables.seed.is_none())?;
@@ -367,17 +382,27 @@ impl Session<'_> {
         }
     }
 
+    /// Like [`Self::repeat`], with enough executions to clear a seed that has differed once.
+    fn instability(&self, case: &Case, outcome: &RunOutcome) -> Option<String> {
+        (0..SUSPECT_REPETITIONS).find_map(|_| self.repeat(case, outcome))
+    }
+
     /// Executes `case` again, and describes how that differs from its `outcome`, if it does.
     fn repeat(&self, case: &Case, outcome: &RunOutcome) -> Option<String> {
-        let mut again = (self.code)(case.variation())(None, false);
-        // Only a failed run is masked, and a difference must show no secret.
-        let mut first = Cow::Borrowed(outcome);
-        if again.report.trace_hash != outcome.report.trace_hash {
-            [first.to_mut(), &mut again]
-                .into_iter()
-                .filter(|run| run.report.violation.is_none())
-                .for_each(RunOutcome::redact);
+        let execute = |is_recorded| (self.code)(case.variation())(None, is_recorded);
+        let mut again = execute(false);
+        determinism::difference(outcome, &again)?;
+        // Only a recorded run has the places of the test's code, but it may equal the first by chance.
+        let recorded = execute(true);
+        if determinism::difference(outcome, &recorded).is_some() {
+            again = recorded;
         }
+        // Only a failed run is masked, and a difference must show no secret.
+        let mut first = outcome.clone();
+        [&mut first, &mut again]
+            .into_iter()
+            .filter(|run| run.report.violation.is_none())
+            .for_each(RunOutcome::redact);
         determinism::difference(&first, &again)
     }
 

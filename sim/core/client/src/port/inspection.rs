@@ -50,6 +50,8 @@ pub enum Activity {
     LostRequest,
     /// It makes a claim.
     Claims,
+    /// It asks whether it still holds a lock, a leadership or a permit.
+    ChecksHold,
     /// It reads the wall clock.
     ReadsWallClock,
 }

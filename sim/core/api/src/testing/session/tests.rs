@@ -47,7 +47,7 @@ fn a_printed_script_reproduces_the_failure_and_is_reused() {
     runs.store(0, Relaxed);
     let seed = between(&message, "seed ", ":").parse().expect("a seed");
     assert!(failure(|| disturbed().check([seed], test)).contains(script));
-    assert_eq!(runs.load(Relaxed), 5);
+    assert_eq!(runs.load(Relaxed) as usize, 4 + super::FAILURE_REPETITIONS);
 
     let saved = Path::new(between(&message, "zabsim explain ", "\n"));
     let record = store::read_record(&saved.join(SCRIPT_FILE)).expect("a record");

@@ -35,15 +35,21 @@ impl Holder {
     /// Logs that the caller receives `result` from `is_certain`, and returns it.
     pub(in crate::recipes) fn report_certain(&self, result: bool) -> bool {
         let hold = self.hold;
-        self.log(ApiEvent::IsCertain { hold, result });
+        self.log_check(ApiEvent::IsCertain { hold, result });
         result
     }
 
     /// Logs that the caller receives `result` from `is_over`, and returns it.
     pub(in crate::recipes) fn report_over(&self, result: bool) -> bool {
         let hold = self.hold;
-        self.log(ApiEvent::IsOver { hold, result });
+        self.log_check(ApiEvent::IsOver { hold, result });
         result
+    }
+
+    fn log_check(&self, event: ApiEvent) {
+        let mut port = self.contender.client.port().lock();
+        port.note_place(crate::Activity::ChecksHold);
+        port.log(event);
     }
 
     fn log(&self, event: ApiEvent) {
