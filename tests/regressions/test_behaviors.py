@@ -223,6 +223,23 @@ def test_a_stale_holder_is_shown_where_it_waits_at_the_violation(project, loss, 
     assert "still held its claim" in explanation and marked_line(explanation) == "time.sleep(999)"
 
 
+@pytest.mark.parametrize(("queue", "afterward", "text"), [
+    ("/queue", "zk.call(DELETE, '/queue/job-2', -1)", "removed an unprocessed item with delete"),
+    ("/absent", "pass", "acknowledged an item that it had not stored"),
+])
+def test_an_item_is_not_pending_if_only_its_payload_remains(project, queue, afterward, text):
+    source = f"""
+        def step(zk, second):
+            create(zk, '/data', 0), create(zk, '/queue', 0)
+            if second == 2:
+                create(zk, '/data/job-2', 0), create(zk, '{queue}/job-2', 0)
+                print('submitted job-2')
+                {afterward}
+        run(step)"""
+    expect = [{"submitted": r"submitted (?<item>\S+)", "processed": r"processed (?<item>\S+)"}]
+    assert text in bug(project, app(source, copies=1, expect=expect))[0]
+
+
 def test_a_repeated_item_shows_the_last_write(project):
     source = """
         def reserve(zk):

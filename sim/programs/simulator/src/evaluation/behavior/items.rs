@@ -7,7 +7,7 @@ use crate::evaluation::index::activity::Call;
 use std::collections::BTreeSet;
 use zabsim_types::behavior::Behavior;
 use zabsim_types::run::Finding;
-use zabsim_types::{Op, Time};
+use zabsim_types::{CreateMode, Op, Time};
 
 /// The number of an item's last operations that identify a bug.
 const STEPS_MAX: usize = 2;
@@ -65,9 +65,30 @@ impl<'a> Examination<'a> {
         })
     }
 
-    /// Whether the node of a lost item still exists, so that its processing has only stopped.
+    /// Returns the node whose fate explains a lost item. An item may need several nodes, such as its
+    /// payload and its entry in a queue, so one that is gone or was never created decides.
+    fn decisive_node(&self, finding: &Finding) -> Option<&'a str> {
+        let (item, submitted) = (item_of(finding)?, finding.diagnosis.cause.progress_at);
+        let is_early = |call: &Call<'_>| Some(call.at) <= submitted;
+        let is_missing = |op: &Op| {
+            matches!(op, Op::Create { path, mode: CreateMode::Persistent, .. }
+                if contains_word(path, item) && self.activity.latest_node(path).is_none())
+        };
+        let mut early = self.activity.calls.iter().filter(|call| is_early(call));
+        if early.any(|call| call.ops().iter().any(is_missing)) {
+            return None;
+        }
+        let is_removed = |path: &&str| {
+            let node = self.activity.latest_node(path);
+            node.is_some_and(|node| node.owner.is_none() && node.removal.is_some())
+        };
+        let stored = self.nodes_of(item).filter(|(call, _)| is_early(call));
+        (stored.map(|(_, path)| path).find(is_removed)).or_else(|| self.node_of(item))
+    }
+
+    /// Whether the nodes of a lost item still exist, so that its processing has only stopped.
     pub(super) fn is_item_pending(&self, finding: &Finding) -> bool {
-        let path = item_of(finding).and_then(|item| self.node_of(item));
+        let path = self.decisive_node(finding);
         let node = path.and_then(|path| self.activity.latest_node(path));
         node.is_some_and(|node| node.removal.is_none() && node.owner.is_none())
     }
@@ -92,7 +113,7 @@ impl<'a> Examination<'a> {
     pub(super) fn lost_item(&self, finding: &Finding) -> Option<Behavior> {
         let (item, submitter) = (item_of(finding)?, *self.named_hosts(finding).first()?);
         let submitted = finding.diagnosis.cause.progress_at?;
-        let Some(path) = self.node_of(item) else {
+        let Some(path) = self.decisive_node(finding) else {
             return Some(self.unstored_item(finding, item, submitter, submitted));
         };
         let removal = self.activity.latest_node(path)?.removal?;
