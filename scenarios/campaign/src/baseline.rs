@@ -209,7 +209,10 @@ impl Baseline {
     /// Returns the duration and the bound of a known behavior that has become worse.
     fn excess(&self, behavior: &Behavior) -> Option<(u64, u64)> {
         let bound_us = behavior.texts().find_map(|text| self.bound_us(text))?;
-        Some((behavior.duration_us.filter(|us| *us > bound_us)?, bound_us))
+        // A run that ended early cannot show that it stays within the bound.
+        let is_open = behavior.may_last_longer && bound_us != u64::MAX;
+        let duration_us = behavior.duration_us?;
+        (duration_us > bound_us || is_open).then_some((duration_us, bound_us))
     }
 
     /// Returns how a behavior with this symptom is known, if it is and has not become worse.
@@ -332,9 +335,14 @@ impl Baseline {
                 causes.find_map(|cause| self.excess(cause.behavior.as_ref()?))
             {
                 return Some(format!(
-                    "\nBug {id} is known, but has become worse: it lasts {}, and the earlier \
+                    "\nBug {id} is known, but has become worse: it lasts {}{}, and the earlier \
                      campaigns allow {}.\n",
                     rounded_duration(us),
+                    if us <= bound_us {
+                        " without ending"
+                    } else {
+                        ""
+                    },
                     duration(bound_us)
                 ));
             }

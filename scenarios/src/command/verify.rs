@@ -97,8 +97,9 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
                 failures.push((path, Failure::Test(failure.into())));
                 continue;
             }
-            let mut failure = prepare(&path, fixed.as_ref(), output)?;
-            if further.contains(&path) {
+            let is_further = further.contains(&path);
+            let mut failure = prepare(&path, is_further, fixed.as_ref(), output)?;
+            if is_further {
                 // The situation and the property are those of the run's first failure, which is
                 // verified separately.
                 failure.situation.clear();
@@ -148,8 +149,10 @@ pub(super) fn verify(arguments: &Arguments, output: &mut Output<'_>) -> Result<u
 }
 
 /// Loads the failure at `path` for the current code, with the settings of the `fixed` scenario.
+/// `is_further` specifies that it is not the first failure of its run.
 fn prepare(
     path: &Path,
+    is_further: bool,
     fixed: Option<&Scenario>,
     output: &mut Output<'_>,
 ) -> Result<KnownFailure, Error> {
@@ -177,9 +180,13 @@ fn prepare(
     }
     if let Some(SavedRun { report, file, .. }) = &source {
         failure.decisive = report.circumstances.decisive().map(String::from);
-        failure.background = background(file, report);
+        failure.background = background(file, report, is_further);
         // Accepting a failure does not fix it.
-        (failure.scenario.accepted).retain(|entry| !covers(entry, report));
+        let stored = Vec::from_iter(source.iter().flat_map(|saved| &saved.scenario.accepted));
+        (failure.scenario.accepted).retain(|entry| {
+            let is_new = !stored.contains(&entry);
+            !(covers(entry, report) || is_new && may_rename(entry, report))
+        });
     }
     super::toolchain::use_current(&mut failure.scenario)?;
     failure.scenario.check_resolved(commands::resolve)?;
@@ -195,7 +202,7 @@ fn prepare(
 }
 
 /// Describes the surroundings of the failure that `file` stores as `report`.
-fn background(file: &Path, report: &RunReport) -> Background {
+fn background(file: &Path, report: &RunReport, is_further: bool) -> Background {
     // One bug stops different work in different runs.
     let is_stall = (report.behavior.as_ref()).is_some_and(|behavior| behavior.is_stall);
     let violation = report.violation.as_ref().filter(|_| !is_stall);
@@ -229,6 +236,10 @@ fn background(file: &Path, report: &RunReport) -> Background {
             };
             (background.other_bugs).extend(behavior.cloned().or_else(symptom));
         }
+    }
+    if is_further {
+        // A campaign counts only the first failure of each run, so assume the lowest rate.
+        background.rate = Some(Rate { failed: 1, runs });
     }
     background
 }
@@ -381,8 +392,14 @@ fn covers(entry: &Acceptance, report: &RunReport) -> bool {
             || report.behavior.as_ref(),
         )
     }) || (entry.behavior.as_deref().zip(report.bug()))
-        // The text of an exception has grown since release 0.1.3, which may have saved the run.
-        .is_some_and(|(own, bug)| is_same_text(own, bug) || own.starts_with(&format!("{bug} at `")))
+        .is_some_and(|(own, bug)| is_same_text(own, bug))
+}
+
+/// Whether `entry` may have today's name of the bug of `report`. Release 0.1.3 and earlier ones, whose
+/// runs lack `latest_zookeeper`, named exceptions differently.
+fn may_rename(entry: &Acceptance, report: &RunReport) -> bool {
+    let check = report.violation.as_ref().map(|found| &*found.check);
+    report.latest_zookeeper.is_none() && entry.behavior.is_some() && check == Some(&entry.property)
 }
 
 /// Reads a saved run, whose scenario still has its random faults. Warns of each edit of that

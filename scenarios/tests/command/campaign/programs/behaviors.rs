@@ -131,6 +131,24 @@ fn a_known_bug_that_lasts_longer_is_new() {
 }
 
 #[test]
+fn a_known_overlap_that_outlasts_its_run_is_new() {
+    let test_dir = TestDir::new();
+    let campaign = |code, hold_s: u32, options: &str| {
+        let text = format!(
+            "name = 'leader'\nservers = 0\nduration = '300s'\n[[program]]\nname = 'app'\ncopies = 2\n\
+             run = ['sh', '-c', 'sleep 1; echo leads; sleep {hold_s}; echo resigns; sleep 999']\n\
+             claims = {{ what = 'leader', from = 'leads', until = 'resigns' }}"
+        );
+        test_dir.write_file("app.toml", &text);
+        let options = format!("--seeds 2..2 --no-shrink {options}");
+        test_dir.printed(code, &format!("campaign app.toml {options}"))
+    };
+    campaign(1, 26, "--out first");
+    let text = campaign(1, 250, "--after first --allow-known");
+    assert!(text.contains("the earlier campaigns allow 50s"), "{text}");
+}
+
+#[test]
 fn a_suggested_entry_accepts_the_runs_with_each_trigger() {
     let test_dir = TestDir::new();
     let program = shell(
