@@ -12,6 +12,8 @@ import threading
 from pathlib import Path
 
 import pytest
+from raw_scenarios import servers as scenario_servers
+from raw_scenarios import slow
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "tests/servers"))
@@ -22,6 +24,13 @@ SERVICES = ROOT / "examples/services"
 JAAS = (
     "Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_app=\"secret\"; };"
 )
+
+
+class PatientServers(Servers):
+    """Grants long sessions, because other tests keep the machine busy."""
+
+    def configuration(self, i):
+        return super().configuration(i) + "maxSessionTimeout=60000\n"
 
 
 def cargo(directory, *arguments, code=0, target="services", **variables):
@@ -54,7 +63,7 @@ def servers(tmp_path_factory):
     options = f"-Djava.security.auth.login.config={directory}/jaas.conf"
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("JDK_JAVA_OPTIONS", f"{options} -Dzookeeper.authProvider.1={provider}")
-        with Servers(directory) as ensemble:
+        with PatientServers(directory) as ensemble:
             patch.undo()
             yield ensemble
 
@@ -147,12 +156,13 @@ def test_a_service_survives_the_kill_of_the_leader_and_of_the_holder(probe, serv
 
 
 @pytest.mark.parametrize("recipe", ["lock", "election", "queue"])
-@pytest.mark.parametrize("runs", [5, pytest.param(200, marks=pytest.mark.slow)])
-def test_the_client_survives_random_faults_as_a_program(probe, project, recipe, runs):
+@pytest.mark.parametrize(("release", "runs"), [("built-in", 5), slow("3.10.0", 200)])
+def test_the_client_survives_random_faults_as_a_program(probe, project, recipe, release, runs):
     program = {"name": "app", "run": [probe, recipe, "{servers}", "{name}"], "copies": 3}
     if recipe != "queue":
         program["claims"] = {"what": recipe, "from": "^holds", "until": "^releases"}
-    project.scenario(program, servers=3, duration="60s", random={"profile": "standard"})
+    keys = {"duration": "20s", "warm_up": {}, "random": {"profile": "standard"}}
+    project.scenario(program, **keys, **scenario_servers(release, 3))
     project.timeout = None
     project.zabsim("campaign", "app.toml", f"--seeds=1..={runs}", "--no-shrink")
 

@@ -7,8 +7,10 @@ pub(crate) fn add_root(root: &str, frame: &mut ClientFrame) {
     let prepend = |path: &mut ZPath| match &**path {
         "/" => *path = root.into(),
         absolute if absolute.starts_with('/') => *path = format!("{root}{path}").into(),
-        // A relative path must stay invalid, and must not name the real root or a sibling of ours.
-        _ => *path = format!("{root}//{path}").into(),
+        // The server would take the empty path for the real root.
+        "" => *path = format!("{root}/").into(),
+        // A relative path names no node, and gets the same error as without a chroot.
+        _ => {}
     };
     match frame {
         // As in the Java client, the ensemble's configuration is visible from any root.

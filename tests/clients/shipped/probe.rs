@@ -94,7 +94,7 @@ async fn requests(servers: &str) -> Result {
 
     let (_, deleted) = whole.exists_watch("/app/mine").await?;
     drop((client, watches));
-    tokio::time::timeout(3 * SECOND, deleted).await?;
+    tokio::time::timeout(8 * SECOND, deleted).await?;
     Ok(whole.close().await?)
 }
 
@@ -111,8 +111,9 @@ async fn limits(servers: &str) -> Result {
         small.get_data("/too-large").await.err(),
         rejected(ErrorCode::MarshallingError)
     );
-    let answers = join_all((0..120_000).map(|_| small.exists("/"))).await;
-    assert!(answers.iter().filter(|answer| answer.is_ok()).count() >= 90_000);
+    let answers = join_all((0..100_100).map(|_| small.exists("/"))).await;
+    let errors = Vec::from_iter(answers.into_iter().filter_map(|answer| answer.err()));
+    assert_eq!(errors.len(), 100, "{:?}", errors.first());
     small.close().await?;
 
     let servers = servers.to_string();
@@ -195,13 +196,13 @@ async fn tls(servers: &str, authority: &str) -> Result {
 /// Blocks the runtime for longer than the session lasts, so that the client's task cannot run.
 async fn suspended(servers: &str) -> Result {
     let client = Connector::new()
-        .session_timeout(SECOND)
+        .session_timeout(4 * SECOND)
         .connect(servers)
         .await?;
     let guard = Lock::new(&client, "/suspended").acquire().await?;
-    client.sleep(2 * SECOND).await;
+    client.sleep(5 * SECOND).await;
     assert!(guard.is_certain());
-    std::thread::sleep(2 * SECOND);
+    std::thread::sleep(5 * SECOND);
     assert!(!guard.is_certain() && !client.state().is_connected());
     Ok(())
 }

@@ -66,7 +66,8 @@ async fn main() -> Result {
         rate(4, 300, cycle).await?;
         let status = std::fs::read_to_string("/proc/self/status")?;
         println!(
-            "{tenth}00,000 operations: {}",
+            "{} operations: {}",
+            tenth * 100_000,
             status
                 .lines()
                 .find(|line| line.starts_with("VmRSS"))
