@@ -113,7 +113,7 @@ def test_the_restart_delay_doubles_and_a_long_run_resets_it(project):
     script = (
         "echo . >>/count; echo up; case $(grep -c . /count) in 5) sleep 11;; 7) sleep 99;; esac"
     )
-    lenient = {"x-zabsim": {"duration": "30s", "strict": False}}
+    lenient = {"x-zabsim": {"duration": "30s", "fault": [], "strict": False}}
     run(project, f"{script}; exit 1", restart="always", top=lenient)
     times = [at for at, _ in project.timed()]
     gaps = [round(later - earlier, 1) for earlier, later in itertools.pairwise(times)]

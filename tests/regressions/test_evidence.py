@@ -122,6 +122,14 @@ def test_a_restart_does_not_hide_a_programming_error(project):
     run(project, program, strict=False)
 
 
+@pytest.mark.parametrize(("afterward", "code"), [("true", 5), ("echo recovered >&2", 0)])
+def test_exit_code_0_does_not_hide_a_final_programming_error(project, afterward, code):
+    program = script("Session(server).call(EXISTS, '/', False)\neror")
+    program["run"] = ["sh", "-c", f'"$@"; {afterward}', "sh", *program["run"]]
+    project.scenario(program, servers=1)
+    assert ("set -o pipefail" in project.zabsim("run", "app.toml", code=code)) == bool(code)
+
+
 @pytest.mark.parametrize(("pause", "code"), [(0.01, 1), (1, 0)])
 def test_a_storm_of_abandoned_sessions_fails(project, pause, code):
     text = f"""
