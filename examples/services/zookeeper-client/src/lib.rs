@@ -54,7 +54,7 @@ async fn elect(client: &Client) -> Result<i64, Error> {
 
 /// Runs a job every second, and stores its number. The next job repairs a failed update.
 async fn run_jobs(client: &Client) {
-    for job in 1_u64.. {
+    for job in 1..=u64::MAX {
         tokio::time::sleep(Duration::from_secs(1)).await;
         if let Err(error) = client
             .set_data("/leader", job.to_string().as_bytes(), None)
