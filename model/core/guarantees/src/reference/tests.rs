@@ -79,40 +79,30 @@ fn stat(service: &mut Service, path: &str) -> Stat {
     }
 }
 
-/// In a request, version -1 matches any version. A node whose version has wrapped to -1 is not
-/// special, and still rejects a request that expects another version.
+fn set_version(service: &mut Service, path: &str, version: i32) {
+    let node = service.model.nodes.get_mut(path);
+    node.expect("the entry exists").version = version;
+}
+
 #[test]
 fn the_latest_release_skips_the_version_minus_one() {
     let mut service = server(Settings::default());
     call(&mut service, &create("/a")).expect("the create succeeds");
-    service
-        .model
-        .nodes
-        .get_mut("/a")
-        .expect("the entry exists")
-        .version = -2;
+    set_version(&mut service, "/a", -2);
     call(&mut service, &set("/a", "y", -2)).expect("the version matches");
     assert_eq!(stat(&mut service, "/a").version, 0);
 }
 
+/// In a request, version -1 matches any version. A node whose version has wrapped to -1 is not
+/// special, and still rejects a request that expects another version.
 #[test]
 fn versions_wrap_and_a_node_at_minus_one_still_checks_its_version() {
     let mut service = server(Settings::of_releases(vec![Release::BASELINE]));
     call(&mut service, &create("/a")).expect("the create succeeds");
-    service
-        .model
-        .nodes
-        .get_mut("/a")
-        .expect("the entry exists")
-        .version = i32::MAX;
+    set_version(&mut service, "/a", i32::MAX);
     call(&mut service, &set("/a", "y", i32::MAX)).expect("the version matches");
     assert_eq!(stat(&mut service, "/a").version, i32::MIN);
-    service
-        .model
-        .nodes
-        .get_mut("/a")
-        .expect("the entry exists")
-        .version = -2;
+    set_version(&mut service, "/a", -2);
     call(&mut service, &set("/a", "y", -2)).expect("the version matches");
     assert_eq!(stat(&mut service, "/a").version, -1);
     assert_eq!(

@@ -138,7 +138,7 @@ fn the_standard_libraries_are_no_location() {
         assert_eq!(go(directory), ["uncaught panic: invalid `pick` (a.go:5)"]);
     }
     assert_eq!(
-        go("/work/rand"),
+        go("/app/rand"),
         ["uncaught panic: invalid `rand.Intn` (rand.go:7)"]
     );
     let stripped = "thread 'main' (7) panicked at a.rs:3:5:\nfull\nstack backtrace:\n   \
