@@ -144,10 +144,7 @@ impl Session<'_> {
         selection.deadline = call::shared_deadline(&reporter.test, selection.deadline);
         if self.variables.is_guided() && test.with_processes().is_aimed() && !test.is_aimed() {
             let probe = test.generate(selection.seeds.iter().next().unwrap_or_default());
-            if (self.code)(probe.variation())(None, false)
-                .test
-                .has_replaced_faults
-            {
+            if self.execute(&probe, false).test.has_replaced_faults {
                 test = test.with_processes();
             }
         }
@@ -178,7 +175,7 @@ impl Session<'_> {
     /// Whether the script of another test's `record` gives its failure in this test.
     fn reproduces(&self, record: &Record) -> bool {
         self.test.with_script(&record.script).is_ok_and(|case| {
-            let failure = case.failure(&(self.code)(case.variation())(None, false));
+            let failure = case.failure(&self.execute(&case, false));
             failure.is_some_and(|failure| record.describes(&failure))
         })
     }
@@ -234,7 +231,7 @@ impl Session<'_> {
             Attempt::Disturbed(suspect) => *suspect,
         };
         // A seed that is not deterministic looks the same, but must not get another chance.
-        let alone = (self.code)(case.variation())(None, false);
+        let alone = self.execute(&case, false);
         if let Some(difference) = self.instability(&case, &alone) {
             return Err(not_reproducible(&address, &difference));
         }
@@ -269,7 +266,7 @@ impl Session<'_> {
         let mut on_event = |event: Event<'_, Run>| match event {
             Event::Run(result, run) => {
                 self.report_run(reporter, result, run, source);
-                if test.test_programs().is_none() && result.failure().is_none() {
+                if is_closure && result.failure().is_none() {
                     exercise.add(&run.case, &run.outcome);
                     if repeats && repeated.is_none() {
                         repeated = Some((
@@ -366,7 +363,7 @@ impl Session<'_> {
                 }
                 // The first execution in a process also initializes the lazy statics, which may take
                 // random numbers from it.
-                let later = (self.code)(case.variation())(None, false);
+                let later = self.execute(&case, false);
                 if later.report.violation.is_some() || self.instability(&case, &later).is_some() {
                     return Err(not_reproducible(&address, &difference));
                 }
@@ -382,6 +379,11 @@ impl Session<'_> {
         }
     }
 
+    /// Executes `case` once, outside any set.
+    fn execute(&self, case: &Case, is_recorded: bool) -> RunOutcome {
+        (self.code)(case.variation())(None, is_recorded)
+    }
+
     /// Like [`Self::repeat`], with enough executions to clear a seed that has differed once.
     fn instability(&self, case: &Case, outcome: &RunOutcome) -> Option<String> {
         (0..SUSPECT_REPETITIONS).find_map(|_| self.repeat(case, outcome))
@@ -389,11 +391,10 @@ impl Session<'_> {
 
     /// Executes `case` again, and describes how that differs from its `outcome`, if it does.
     fn repeat(&self, case: &Case, outcome: &RunOutcome) -> Option<String> {
-        let execute = |is_recorded| (self.code)(case.variation())(None, is_recorded);
-        let mut again = execute(false);
+        let mut again = self.execute(case, false);
         determinism::difference(outcome, &again)?;
         // Only a recorded run has the places of the test's code, but it may equal the first by chance.
-        let recorded = execute(true);
+        let recorded = self.execute(case, true);
         if determinism::difference(outcome, &recorded).is_some() {
             again = recorded;
         }
@@ -418,7 +419,7 @@ impl Session<'_> {
             .map_or(Ok(case.clone()), |record| case.with_script(&record.script))
             .ok()?;
         reporter.print("zabsim: the output below is that of the failing execution");
-        let outcome = (self.code)(case.variation())(None, true);
+        let outcome = self.execute(&case, true);
         outcome.report.violation.as_ref()?;
         let (_, violation) = describe_violation(&outcome.report);
         let heading = shrunk.map(|_| format!("\nwith the shrunk faults: {}", shown(&violation)));
