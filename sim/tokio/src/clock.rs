@@ -37,7 +37,7 @@ pub(crate) fn now() -> Time {
     Time(Time::micros(unix_start + uptime().saturating_sub(start)))
 }
 
-/// Returns a number that nobody can predict. The operating system seeds the hasher's key.
+/// Returns an unpredictable number. The operating system seeds the hasher's key.
 pub(crate) fn random() -> u64 {
     RandomState::new().hash_one(())
 }

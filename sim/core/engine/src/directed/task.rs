@@ -74,7 +74,7 @@ struct Slot<T> {
     is_aborted: bool,
     /// The spawned task, once it has been polled.
     own_waker: Option<Waker>,
-    /// Receives a result that nobody has taken.
+    /// Receives a result that no handle has taken.
     unclaimed: Option<Box<dyn FnOnce(T) + Send>>,
 }
 
