@@ -416,7 +416,7 @@ impl<'a> Evidence<'a> {
         let replay = witness.map(|witness| {
             let mut tree = tree.unwrap_or_else(|| Replay::tree_with(&options.settings, &[]));
             history.adapt_system_nodes(&mut tree);
-            tree.acls_may_lag = !options.own_writes_first;
+            tree.may_lag = !options.own_writes_first;
             Replay::new(&history, witness, tree, since)
         });
         Ok(Evidence {

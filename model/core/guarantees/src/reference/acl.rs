@@ -23,9 +23,9 @@ pub struct AccessContext<'a> {
     /// The earlier zxid at which to evaluate the request, or `None` for the current state.
     ///
     /// This models a leader that has prepared transactions but not applied them yet. Such a leader
-    /// reads ACLs from its applied tree, and counts a closing session's ephemerals as children.
-    /// ZooKeeper's leader tracks all other outstanding changes, so `as_of` affects only those two
-    /// checks.
+    /// reads ACLs and quotas from its applied tree, and counts a closing session's ephemerals as
+    /// children. ZooKeeper's leader tracks all other outstanding changes, so `as_of` affects only
+    /// those checks.
     pub as_of: Option<Zxid>,
 }
 

@@ -278,7 +278,7 @@ impl Model {
         }
         let bytes = data.as_ref().map_or(0, |bytes| bytes.len() as i64);
         self.validate_quota(&path, data)?;
-        self.check_quota(&path, bytes, 1)?;
+        self.check_quota(&path, bytes, 1, rights.as_of)?;
         let owner = if mode.is_ephemeral() {
             stamp.session
         } else {
@@ -373,7 +373,7 @@ impl Model {
         let length = |data: &Data| data.as_ref().map_or(0, |bytes| bytes.len() as i64);
         let bytes_added = length(data) - length(&node.data);
         self.validate_quota(path, data)?;
-        self.check_quota(path, bytes_added, 0)?;
+        self.check_quota(path, bytes_added, 0, rights.as_of)?;
         check_version(node.version, version)?;
         let next = self.version_after(node.version);
         let stat = self.replace_data(path, data, next, stamp);

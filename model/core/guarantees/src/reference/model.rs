@@ -6,7 +6,7 @@ use super::acl::{self, AccessContext, grants};
 use super::config::{Configuration, is_same_configuration};
 use super::settings::Settings;
 use super::tree::{Life, Node, Nodes};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::access::AccessControl;
@@ -67,6 +67,9 @@ pub struct Model {
     /// For each quota that the current transaction has changed, the data of its stats node before
     /// the transaction.
     pub(super) counts_before: Lookup<ZPath, Data>,
+    /// For each enforced quota, the latest transactions that have changed its usage, the oldest
+    /// first. Each has the data of the stats node before it.
+    pub(super) former_counts: Lookup<ZPath, VecDeque<(Zxid, Data)>>,
     pub(super) last_zxid: Zxid,
     /// The last transaction of the initial tree, or zero if the model started empty.
     pub(super) initial_zxid: Zxid,
@@ -74,11 +77,13 @@ pub struct Model {
     pub(super) initial_sessions: Vec<SessionId>,
     /// The watch triggers of the last transaction.
     pub(super) triggers: Vec<Trigger>,
-    /// Whether any ACL was replaced or any session's end deleted a node. While this is false,
-    /// `former_states` has nothing to find and returns immediately.
+    /// Whether any ACL was replaced, any session's end deleted a node, or the usage of an enforced
+    /// quota changed. While this is false, `former_states` has nothing to find and returns
+    /// immediately.
     pub(super) has_former_states: bool,
-    /// Whether a leader that lags in applying transactions may use a former ACL, if its release does.
-    pub(crate) acls_may_lag: bool,
+    /// Whether a leader that lags in applying transactions may use a quota's former usage, and a
+    /// former ACL if its release does.
+    pub(crate) may_lag: bool,
     /// Whether ACLs are enforced, and which schemes they may use.
     pub(crate) access: AccessControl,
     /// The entries that undo the current transaction.
@@ -192,12 +197,13 @@ impl Model {
             sweep_candidates: BTreeMap::new(),
             limited: BTreeSet::new(),
             counts_before: Lookup::new(),
+            former_counts: Lookup::new(),
             last_zxid: Zxid::ZERO,
             initial_zxid: Zxid::ZERO,
             initial_sessions: Vec::new(),
             triggers: Vec::new(),
             has_former_states: false,
-            acls_may_lag: true,
+            may_lag: true,
             access: AccessControl::default(),
             undo: Vec::new(),
             journal: None,
@@ -363,8 +369,8 @@ impl Model {
 
     /// The earlier zxids at which `op` could have had a different result on a leader that lags in
     /// applying transactions, newest first. Includes the zxid just before each change to the ACL
-    /// that `op` is checked against. For a delete, also includes the zxid just before the last
-    /// closeSession that removed children of the node.
+    /// or the quota that `op` is checked against. For a delete, also includes the zxid just before
+    /// the last closeSession that removed children of the node.
     pub fn former_states(&self, op: &Op) -> Vec<Zxid> {
         if !self.has_former_states {
             return Vec::new();
@@ -395,6 +401,12 @@ impl Model {
             && node.last_ephemeral_cleanup > Zxid::ZERO
         {
             states.insert(Zxid(node.last_ephemeral_cleanup.0 - 1));
+        }
+        if let Op::Create { path, .. } | Op::SetData { path, .. } = op {
+            states.extend(
+                self.former_usages(path)
+                    .map(|(changed, _)| Zxid(changed.0 - 1)),
+            );
         }
         if let Some(node) = acl_path.and_then(|path| self.node(path).ok()) {
             let former = node.former_acls.iter();
@@ -603,8 +615,8 @@ impl Model {
         wanted: Perms,
         rights: AccessContext<'_>,
     ) -> Result<(), ErrorCode> {
-        let may_lag = || self.acls_may_lag && !self.release.has(Change::ChecksPendingAcl);
-        let as_of = rights.as_of.filter(|_| may_lag());
+        let as_of =
+            (rights.as_of).filter(|_| self.may_lag && !self.release.has(Change::ChecksPendingAcl));
         if grants(node.acl_at(as_of), wanted, rights.ids, self.access) {
             Ok(())
         } else {

@@ -10,7 +10,7 @@
 use super::model::{Model, Undo};
 use std::sync::Arc;
 use zabsim_types::release::Change;
-use zabsim_types::{Data, ErrorCode, ZPath, parent_of};
+use zabsim_types::{Data, ErrorCode, ZPath, Zxid, parent_of};
 
 /// The root of the tree that holds all quota nodes.
 const QUOTA: &str = "/zookeeper/quota";
@@ -18,6 +18,10 @@ const QUOTA: &str = "/zookeeper/quota";
 const LIMITS: &str = "zookeeper_limits";
 /// The name of the node that holds a path's current usage.
 const STATS: &str = "zookeeper_stats";
+
+/// The number of changes to a quota's usage that a leader may have yet to apply. It is the default
+/// of `zookeeper.globalOutstandingLimit`.
+const FORMER_USAGES_MAX: usize = 1_000;
 
 /// The values in a stats or limits node, such as `count=2,bytes=10`. Limits may append
 /// `=;byteHardLimit=…;countHardLimit=…`. A missing value reads as −1.
@@ -126,9 +130,25 @@ impl Model {
         }
     }
 
+    /// Iterates over the latest changes to the usage of the quota that covers `path`, the oldest
+    /// first. Each has the usage before it.
+    pub(super) fn former_usages(&self, path: &str) -> impl Iterator<Item = &(Zxid, Data)> {
+        let changes = self
+            .quota_root(path)
+            .and_then(|limited| self.former_counts.get(&limited));
+        changes.into_iter().flatten()
+    }
+
     /// Checks that adding `bytes` and `count` at `path` exceeds no hard limit. The check uses the
     /// counts before the transaction, so the operations of a multi do not see each other's usage.
-    pub(super) fn check_quota(&self, path: &str, bytes: i64, count: i64) -> Result<(), ErrorCode> {
+    /// With `as_of`, it uses the counts after that transaction.
+    pub(super) fn check_quota(
+        &self,
+        path: &str,
+        bytes: i64,
+        count: i64,
+        as_of: Option<Zxid>,
+    ) -> Result<(), ErrorCode> {
         if !self.settings.enforce_quota {
             return Ok(());
         }
@@ -142,7 +162,14 @@ impl Model {
             return Ok(());
         };
         let limits = QuotaValues::read(&limits.data);
-        let now = QuotaValues::read(self.counts_before.get(&limited).unwrap_or(&stats.data));
+        let former = as_of.and_then(|as_of| {
+            self.former_usages(path)
+                .find(|(changed, _)| *changed > as_of)
+        });
+        let counts = former
+            .map(|(_, counts)| counts)
+            .or(self.counts_before.get(&limited));
+        let now = QuotaValues::read(counts.unwrap_or(&stats.data));
         let exceeds = |hard: &str, key: &str, added: i64| {
             let limit = limits.get(hard);
             added != 0 && limit > -1 && now.get(key) + added > limit
@@ -200,7 +227,15 @@ impl Model {
         let (count, bytes) = change(&values);
         node.data = values.write(count, bytes);
         let before = self.counts_before.entry(subject.into());
-        before.or_insert_with(|| old.clone());
+        let before = before.or_insert_with(|| old.clone());
+        if self.may_lag && self.settings.enforce_quota {
+            let changes = self.former_counts.entry(subject.into()).or_default();
+            // Any entry from this zxid on belongs to an attempt that was rolled back.
+            changes.truncate(changes.partition_point(|(changed, _)| *changed < self.last_zxid));
+            changes.push_back((self.last_zxid, before.clone()));
+            changes.drain(..changes.len().saturating_sub(FORMER_USAGES_MAX));
+            self.has_former_states = true;
+        }
         self.undo.push(Undo::QuotaCounts {
             path: stats,
             data: old,

@@ -200,5 +200,6 @@ fn a_write_that_exceeds_a_hard_quota_is_found() {
     let mut run = ensemble.finish();
     assert_eq!(violated(&run), [""; 0]);
     run.options.settings.enforce_quota = true;
+    run.options.own_writes_first = true;
     assert_eq!(violated(&run), ["linearizable-writes"]);
 }

@@ -379,6 +379,47 @@ mod tests {
         assert!(has_violation(&ensemble.finish()));
     }
 
+    /// The leader has proposed a create or a delete, but not applied it yet.
+    #[test]
+    fn only_a_real_leader_may_check_a_quota_against_its_former_usage() {
+        let with_data = |path: &str, data: &str| Op::Create {
+            path: path.into(),
+            data: Some(data.as_bytes().into()),
+            mode: CreateMode::Persistent,
+            with_stat: false,
+            acl: Acl::OPEN,
+        };
+        for (setup, in_flight) in [
+            (get("/a"), create("/a/x")),
+            (create("/a/x"), delete("/a/x")),
+        ] {
+            let settings = crate::Settings {
+                enforce_quota: true,
+                ..Default::default()
+            };
+            let mut ensemble = TestEnsemble::with(settings, 1);
+            ensemble.execute(1, create("/a"));
+            ensemble.execute(1, create("/zookeeper/quota/a"));
+            ensemble.execute(
+                1,
+                with_data("/zookeeper/quota/a/zookeeper_limits", "countHardLimit=2"),
+            );
+            ensemble.execute(
+                1,
+                with_data("/zookeeper/quota/a/zookeeper_stats", "count=0,bytes=0"),
+            );
+            ensemble.execute(1, setup);
+            let applied = ensemble.execute(1, create("/other"));
+            ensemble.execute(1, in_flight);
+            ensemble.acls_as_of = Some(applied);
+            ensemble.execute(1, create("/a/y"));
+            let mut run = ensemble.finish();
+            assert_accepted(&run);
+            run.options.own_writes_first = true;
+            assert!(has_violation(&run));
+        }
+    }
+
     #[test]
     fn the_servers_remove_only_containers_and_ttl_nodes() {
         let mut ensemble = TestEnsemble::new(1, 1);
