@@ -35,6 +35,7 @@
 //! assert!(second.result.is_err() && second.zxid > first.zxid);
 //! ```
 
+pub mod applications;
 pub mod conformance;
 // Test support, which is public for the acceptance tests.
 #[doc(hidden)]
@@ -44,7 +45,9 @@ pub mod znode;
 pub use conformance::configuration::recorded_configuration;
 pub use mutate::rng::Rng;
 pub use zabsim_guarantees::history_file::write_history;
-pub use zabsim_guarantees::{Start, all_overlaps, diagnose_run, first_overlap, is_known_scheme};
+pub use zabsim_guarantees::{
+    Start, all_overlaps, diagnose_run, first_overlap, is_known_scheme, life_of,
+};
 pub use znode::conflict::{Reference, SentenceParts};
 pub use znode::verdict::sentence_parts;
 

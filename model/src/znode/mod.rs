@@ -296,6 +296,7 @@ pub fn options_for(recording: &Recording) -> Options {
         leader_may_lag: recording.options.leader_may_lag
             || !recording.is_of_run && !recording.alone,
         own_writes_first: false,
+        applications: crate::applications::CHECKS,
         quiet_end: recording.options.quiet_end,
         staleness: recording.options.staleness.clone(),
         unaware: recording.options.unaware.clone(),

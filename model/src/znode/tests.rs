@@ -52,7 +52,7 @@ fn recorded_histories_are_accepted() {
         let all_answered = filled.unknown == 0;
         // `timeliness` and all later checks need options or recipe steps, which these recordings
         // lack.
-        let all = crate::checks::ALL.iter().map(|check| check.name);
+        let all = crate::checks::all(crate::applications::CHECKS).map(|check| check.name);
         let inapplicable_checks: Vec<&str> = all.skip_while(|name| *name != "timeliness").collect();
         for name in idle {
             assert!(

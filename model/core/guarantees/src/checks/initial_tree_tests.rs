@@ -1,52 +1,17 @@
 //! Tests that the checks account for an *initial tree*: the nodes and sessions that exist before
 //! the history starts. Each test has a legal history and a similar one that must fail.
 
-use super::diagnose_from;
-use super::testing::{TestEnsemble, create, delete, ephemeral, list, set};
-use crate::reference::{InitialNode, InitialTree};
-use std::collections::BTreeMap;
-use zabsim_types::discovery::READY;
-use zabsim_types::{Acl, GATE_CLOSED, RecipeStep, SessionId, Stat, Zxid};
+use super::testing::initial_tree::{OWNER, violation_on_tree, zxid_of};
+use super::testing::{TestEnsemble, delete, ephemeral, list, set};
+use zabsim_types::{GATE_CLOSED, RecipeStep, Zxid};
 
-/// The session that owns the initial tree's ephemeral nodes, which are those named `ephemeral`.
-const OWNER: SessionId = SessionId(0x77);
-
-/// The zxid that created the initial node with this index.
-fn zxid_of(index: usize) -> Zxid {
-    Zxid::new(1, index as u32 + 1)
-}
-
-/// Starts one client on a tree with these paths and data, and runs `steps`. Returns the code of the
-/// violation of `check`, or `None` if the check passes.
+/// Returns the code of the violation of `check` after `steps` on a tree with `nodes`, if any.
 fn violation(
     check: &str,
     nodes: &[(&str, &str)],
     steps: impl FnOnce(&mut TestEnsemble),
 ) -> Option<String> {
-    let nodes = nodes.iter().enumerate().map(|(index, &(path, data))| {
-        let stat = Stat {
-            czxid: zxid_of(index),
-            mzxid: zxid_of(index),
-            pzxid: zxid_of(index),
-            ephemeral_owner: match path.ends_with("/ephemeral") {
-                true => OWNER,
-                false => SessionId::NONE,
-            },
-            ..Stat::default()
-        };
-        InitialNode::new(path.into(), Some(data.as_bytes().into()), Acl::OPEN, &stat)
-    });
-    let sessions = BTreeMap::from([(OWNER, 4_000)]);
-    let tree = InitialTree::new(Zxid::ZERO, sessions, nodes.collect()).expect("the tree is valid");
-    let mut ensemble = TestEnsemble::starting_from(&tree, 1);
-    steps(&mut ensemble);
-    let mut run = ensemble.finish();
-    run.options.quiet_end = true;
-    let all = diagnose_from(Some(&tree), &run.history, Some(&run.witness), &run.options);
-    let found = all.into_iter().find(|one| one.report.name == check);
-    let found = found.expect("the check exists");
-    assert!(found.report.examined > 0, "{}", found.report.detail);
-    found.cause.map(|cause| cause.code.to_string())
+    violation_on_tree(&[], check, nodes, steps)
 }
 
 #[test]
@@ -109,18 +74,6 @@ fn a_queue_starts_with_its_initial_elements() {
 }
 
 #[test]
-fn an_initial_instance_may_be_called_if_it_is_ready() {
-    let call = |data: &str| {
-        violation("live-traffic", &[("/instance", data)], |ensemble| {
-            ensemble.execute(1, list("/instance"));
-            ensemble.step(1, "/instance", RecipeStep::Called);
-        })
-    };
-    assert_eq!(call(READY), None);
-    assert_eq!(call("stopping").as_deref(), Some("called-unready-node"));
-}
-
-#[test]
 fn an_initial_contender_keeps_its_place() {
     let nodes = [("/lock", ""), ("/lock/ephemeral", "")];
     let contend = |check: &str, is_first: bool, acquires: bool| {
@@ -156,56 +109,6 @@ fn the_owner_of_an_initial_contender_must_be_woken_if_it_resumes_its_session() {
     };
     assert_eq!(wait(false), None);
     assert_eq!(wait(true).as_deref(), Some("first-waiter-not-woken"));
-}
-
-#[test]
-fn a_pipeline_resumes_from_its_initial_checkpoint() {
-    let nodes = [
-        ("/beam", ""),
-        ("/beam/source", ""),
-        ("/beam/source/a", "5 at 10 ms"),
-        ("/beam/source/b", "7 at 90 ms"),
-        ("/beam/window-0", "5 of 1"),
-        ("/beam/checkpoint", "up to 1 in windows of 100 ms"),
-    ];
-    let resume = |result: &str| {
-        violation("exactly-once", &nodes, |ensemble| {
-            ensemble.execute(1, set("/beam/window-0", result));
-            ensemble.execute(1, set("/beam/checkpoint", "up to 2 in windows of 100 ms"));
-        })
-    };
-    assert_eq!(resume("12 of 2"), None);
-    assert_eq!(resume("7 of 1").as_deref(), Some("wrong-window-result"));
-}
-
-#[test]
-fn shards_move_relative_to_the_initial_table() {
-    let nodes = [("/routing", "nodes 1 2; shards 1 2 1 2")];
-    let rebalance = |table: &str| {
-        violation("fair-share", &nodes, |ensemble| {
-            ensemble.execute(1, set("/routing", table));
-        })
-    };
-    assert_eq!(rebalance("nodes 1 2 3; shards 1 2 3 2"), None);
-    let swapped = rebalance("nodes 1 2 3; shards 2 1 3 2");
-    assert_eq!(swapped.as_deref(), Some("shard-moved-needlessly"));
-}
-
-#[test]
-fn a_run_is_planned_with_the_initial_configuration() {
-    let plan = |used: Zxid| {
-        violation("configuration-forward", &[("/config", "")], |ensemble| {
-            let change = zxid_of(0);
-            ensemble.step(1, "/config", RecipeStep::Follows { change });
-            ensemble.execute(1, create("/etl"));
-            ensemble.execute(1, set("/etl", "at *: a"));
-            ensemble.execute(1, create("/etl/0"));
-            ensemble.execute(1, set("/etl/0", &used.0.to_string()));
-        })
-    };
-    assert_eq!(plan(zxid_of(0)), None);
-    let stale = plan(Zxid::ZERO);
-    assert_eq!(stale.as_deref(), Some("planned-with-older-configuration"));
 }
 
 #[test]

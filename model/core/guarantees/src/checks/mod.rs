@@ -1,4 +1,4 @@
-//! Checks of client histories against the guarantees of ZooKeeper, its recipes and applications.
+//! Checks of client histories against the guarantees of ZooKeeper and its recipes.
 //!
 //! Each file states one property with its source, and tests it with histories that violate it. The
 //! service guarantees come from "Consistency Guarantees" in ZooKeeper's programmer's guide and from
@@ -15,12 +15,11 @@
 //! | Module | Contents |
 //! | --- | --- |
 //! | `replay` | The indexed history, and the replay of the log that all checks share |
-//! | `service`, `recipes`, `applications`, `api` | The checks, one file per property |
+//! | `service`, `recipes`, `api` | The checks, one file per property |
 //! | `reconstruction` | Entry points for the search that reconstructs a missing log |
 //! | `definitions`, `random_runs`, `testing` | Tests: brute-force definitions, and test histories |
 
 mod api;
-mod applications;
 #[cfg(test)]
 mod definitions;
 #[cfg(test)]
@@ -32,8 +31,7 @@ mod pieces;
 mod random_runs;
 mod recipes;
 pub(crate) mod reconstruction;
-#[doc(hidden)]
-pub(crate) mod replay;
+pub mod replay;
 pub(crate) mod service;
 #[cfg(test)]
 mod testing;
@@ -85,6 +83,8 @@ pub struct Options {
     /// The periods in which a claim's holder could not observe events, for example because its
     /// process was paused. Sorted by start time.
     pub unaware: Vec<Unaware>,
+    /// The checks of the applications that the clients may have run.
+    pub applications: &'static [Check],
 }
 
 /// A bound on how stale a response may be while no fault is active.
@@ -118,23 +118,48 @@ impl Default for Options {
             leader_may_lag: false,
             own_writes_first: false,
             unaware: Vec::new(),
+            applications: &[],
         }
     }
 }
 
 /// A named check of a history.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct Check {
     /// The check's ID, such as `linearizable-writes`.
     pub name: &'static str,
     /// The property that the check verifies, in one sentence.
     pub about: &'static str,
     /// The function that performs the check. An error is the reason why the check was skipped.
-    run: fn(&Evidence<'_>) -> Result<Finding, Skipped>,
+    pub run: fn(&Evidence<'_>) -> Result<Finding, Skipped>,
 }
 
-/// Every check of histories, in the order in which they are run and reported.
-pub const ALL: &[Check] = &[
+/// Checks are equal if their names are.
+impl PartialEq for Check {
+    fn eq(&self, other: &Check) -> bool {
+        self.name == other.name
+    }
+}
+
+impl Eq for Check {}
+
+/// Iterates over every check of a well-formed history, in the order in which they are run and
+/// reported. `applications` are the [further ones](Options::applications).
+pub fn all(applications: &'static [Check]) -> impl Iterator<Item = &'static Check> {
+    OF_HISTORIES.iter().chain(applications).chain(OF_API_LOGS)
+}
+
+const OF_API_LOGS: &[Check] = &[
+    api::client_session::CHECK,
+    api::hold_status::CHECK,
+    api::fairness::CHECK,
+    api::abandoned_nodes::CHECK,
+    api::recipe_writes::CHECK,
+    api::needless_wait::CHECK,
+    api::missed_turn::CHECK,
+];
+
+const OF_HISTORIES: &[Check] = &[
     service::linearizable_writes::CHECK,
     service::durability::CHECK,
     service::fifo_client_order::CHECK,
@@ -166,22 +191,6 @@ pub const ALL: &[Check] = &[
     recipes::unique_numbers::CHECK,
     recipes::atomic_commitment::CHECK,
     recipes::lock_sets::CHECK,
-    applications::effective_once::CHECK,
-    applications::dependencies_first::CHECK,
-    applications::every_due_run::CHECK,
-    applications::configuration_forward::CHECK,
-    applications::documents::CHECK,
-    applications::fair_share::CHECK,
-    applications::exactly_once::CHECK,
-    applications::live_traffic::CHECK,
-    applications::rollout::CHECK,
-    api::client_session::CHECK,
-    api::hold_status::CHECK,
-    api::fairness::CHECK,
-    api::abandoned_nodes::CHECK,
-    api::recipe_writes::CHECK,
-    api::needless_wait::CHECK,
-    api::missed_turn::CHECK,
 ];
 
 /// The result of one check.
@@ -282,7 +291,7 @@ pub fn diagnose_run(
         Err(finding) => return vec![service::well_formed::CHECK.diagnose(*finding)],
     };
     evidence.api = Api::new(api_log, &evidence.history);
-    let checks = std::iter::once(&service::well_formed::CHECK).chain(ALL);
+    let checks = std::iter::once(&service::well_formed::CHECK).chain(all(options.applications));
     let diagnosed = checks.map(|check| check.diagnose(check.examine(&evidence)));
     diagnosed.collect()
 }
@@ -345,19 +354,21 @@ impl Check {
 }
 
 /// The input of every check.
-struct Evidence<'a> {
-    history: History<'a>,
+pub struct Evidence<'a> {
+    /// The indexed history.
+    pub history: History<'a>,
     /// The replay of the committed log, or `None` if no log is available.
-    replay: Option<Replay<'a>>,
+    pub replay: Option<Replay<'a>>,
     /// The results that the built-in clients returned to their callers. Empty if they are unknown.
     api: Api<'a>,
-    options: &'a Options,
+    /// The facts about the run.
+    pub options: &'a Options,
     /// Violations before this time are ignored. After an ignored violation, the checks accept the
     /// responses that the clients observed, and the replay applies the offending transaction as
     /// logged.
     since: Time,
     /// The last transaction of the initial tree, or zero if the servers started empty.
-    initial_zxid: Zxid,
+    pub initial_zxid: Zxid,
     /// The sessions of the initial tree that are open when the history starts.
     initial_sessions: Vec<SessionId>,
 }
@@ -433,7 +444,7 @@ impl<'a> Evidence<'a> {
 
 impl Evidence<'_> {
     /// An empty finding for a check to fill in.
-    fn finding(&self) -> Finding {
+    pub fn finding(&self) -> Finding {
         Finding {
             since: self.since,
             ..Finding::default()
@@ -442,12 +453,12 @@ impl Evidence<'_> {
 
     /// The time at which a client first saw a state that includes `zxid`, or the end of the history
     /// if no client did. The checks report a transaction's violation at this time.
-    fn seen(&self, zxid: Zxid) -> Time {
+    pub fn seen(&self, zxid: Zxid) -> Time {
         self.history.seen(zxid)
     }
 
     /// The replay if it completed, or the reason why it is unavailable.
-    fn completed_replay(&self) -> Result<&Replay<'_>, Skipped> {
+    pub fn completed_replay(&self) -> Result<&Replay<'_>, Skipped> {
         match &self.replay {
             None => Err(Skipped::NoCommittedLog),
             Some(replay) => match &replay.wrong_write {
@@ -468,9 +479,9 @@ fn find_unordered_zxids(witness: &CommittedLog) -> Option<(Zxid, Zxid)> {
 
 /// A check's running result: how much it examined, and the earliest violation.
 #[derive(Clone, Debug, Default)]
-struct Finding {
+pub struct Finding {
     /// The number of items examined so far.
-    examined: u64,
+    pub examined: u64,
     /// A description of the items that `examined` counts, or the reason why the check was skipped.
     detail: String,
     /// The number of violations so far.
@@ -493,18 +504,18 @@ struct Violated {
 impl Finding {
     /// Records a violation at time `at`. Calls `found` to describe the violation only if it is the
     /// earliest so far.
-    fn fail(&mut self, at: Time, found: impl FnOnce() -> Diagnosis) {
+    pub fn fail(&mut self, at: Time, found: impl FnOnce() -> Diagnosis) {
         self.fail_with_events(at, &[], found);
     }
 
     /// Like `fail`, and also records `about`, the history positions of the events involved.
-    fn fail_with_events(&mut self, at: Time, about: &[At], found: impl FnOnce() -> Diagnosis) {
+    pub fn fail_with_events(&mut self, at: Time, about: &[At], found: impl FnOnce() -> Diagnosis) {
         self.fail_detected_at(at, at, about, found);
     }
 
     /// Like `fail_with_events`, for a violation that happens at `at` but becomes evident only at
     /// `detected_at`. The violation is ignored if `detected_at` is before `self.since`.
-    fn fail_detected_at(
+    pub fn fail_detected_at(
         &mut self,
         detected_at: Time,
         at: Time,
@@ -525,7 +536,7 @@ impl Finding {
     }
 
     /// Sets the description of what the check counted.
-    fn with_detail(mut self, detail: String) -> Finding {
+    pub fn with_detail(mut self, detail: String) -> Finding {
         self.detail = detail;
         self
     }
@@ -533,7 +544,8 @@ impl Finding {
 
 /// The reason why a check does not apply to a run.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
-pub(crate) enum Skipped {
+#[allow(missing_docs, reason = "each variant has its message")]
+pub enum Skipped {
     #[error("no committed log is available")]
     NoCommittedLog,
     #[error("the replay stopped at {0}")]

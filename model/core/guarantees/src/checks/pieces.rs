@@ -13,7 +13,7 @@
 //! piece is open.
 
 use super::service::well_formed;
-use super::{ALL, Evidence, Options, Report};
+use super::{Evidence, Options, Report, all};
 use crate::committed_log::CommittedLog;
 use crate::reference::start::Start;
 use crate::reference::{InitialTree, Model};
@@ -95,7 +95,7 @@ impl Pieces {
             Ok(evidence) => evidence,
             Err(finding) => return (vec![well_formed::CHECK.diagnose(*finding)], false),
         };
-        let checks = std::iter::once(&well_formed::CHECK).chain(ALL);
+        let checks = std::iter::once(&well_formed::CHECK).chain(all(options.applications));
         let reports = checks.map(|check| check.diagnose(check.examine(&evidence)));
         let mut reports: Vec<_> = reports.collect();
         for report in reports.iter_mut().map(|one| &mut one.report) {

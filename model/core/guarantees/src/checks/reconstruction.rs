@@ -1,7 +1,7 @@
 //! Entry points for `zabsim_model::znode`, which reconstructs the log of a history that has none.
 
 use super::replay::Replay;
-use super::{ALL, Diagnosed, Evidence, Options, Report, diagnose_run};
+use super::{Diagnosed, Evidence, Options, Report, all, diagnose_run};
 use crate::committed_log::CommittedLog;
 use crate::reference::start::Start;
 use zabsim_types::access::AccessControl;
@@ -28,7 +28,7 @@ pub fn accepts(
     sessions: &[SessionId],
     access: AccessControl,
 ) -> bool {
-    let check = ALL.iter().find(|check| check.name == name);
+    let check = all(options.applications).find(|check| check.name == name);
     let mut tree = Replay::tree_with(&options.settings, sessions);
     tree.access = access;
     let evidence = Evidence::from_tree(history, Some(witness), options, Some(tree), Time::ZERO);

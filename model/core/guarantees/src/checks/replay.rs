@@ -31,13 +31,13 @@ pub(crate) mod api;
 pub(crate) mod call;
 pub(crate) mod contenders;
 pub(crate) mod effects;
-pub(crate) mod history;
+pub mod history;
 mod index;
-pub(crate) mod node_lifetimes;
+pub mod node_lifetimes;
 pub(crate) mod permissions;
 pub(crate) mod prefetch;
 mod providers;
-pub(crate) mod starting_nodes;
+pub mod starting_nodes;
 mod system_nodes;
 mod writes;
 
@@ -151,15 +151,15 @@ pub(crate) struct WatchRequest {
 
 /// The result of the replay.
 #[derive(Debug)]
-pub(crate) struct Replay<'a> {
+pub struct Replay<'a> {
     /// The committed log that was replayed.
     pub witness: &'a CommittedLog,
     /// The origin of each transaction.
-    pub origins: Vec<TxnOrigin>,
+    pub(crate) origins: Vec<TxnOrigin>,
     /// For each call, its transaction's index in the log, if it has one.
     pub txn_of: Vec<Option<u32>>,
     /// The client transactions whose zxid appears in no reply to an update, in log order.
-    pub unanswered: Vec<Unanswered>,
+    pub(crate) unanswered: Vec<Unanswered>,
     /// The write at which the replay stopped, or `None` if it completed.
     pub wrong_write: Option<Mismatch>,
     /// The reads whose response differs from the state at their zxid, in zxid order.
@@ -170,19 +170,19 @@ pub(crate) struct Replay<'a> {
     pub reads: u64,
     /// The triggers at watched paths, in log order. Includes the triggers of all paths if any watch
     /// is recursive.
-    pub fired: Vec<Fired>,
+    pub(crate) fired: Vec<Fired>,
     /// The index in `triggers` of each path with a recursive watch. If this map is not empty,
     /// `fired` includes the triggers of all paths.
     subtrees: Lookup<&'a str, u32>,
     /// For each call, the one-shot watch that it requests, if any.
-    pub watch_requests: Vec<Option<WatchRequest>>,
+    pub(crate) watch_requests: Vec<Option<WatchRequest>>,
     /// The index in `triggers` of each watched path.
     watched: Lookup<&'a str, u32>,
     /// Each watched path with its triggers.
-    pub triggers: Vec<(&'a str, PathTriggers)>,
+    pub(crate) triggers: Vec<(&'a str, PathTriggers)>,
     /// The ephemeral children of the paths that recipe steps name, such as locks, in creation
     /// order.
-    pub contenders: Vec<Contender>,
+    pub(crate) contenders: Vec<Contender>,
     /// The nodes that existed before the log's first transaction.
     pub starting: StartingNodes,
     /// The model's tree and sessions when the replay ended.

@@ -36,4 +36,4 @@ pub use settings::Settings;
 pub use size::frame_len;
 pub use tree::Life;
 pub use watches::WatchTable;
-pub(crate) use watches::watch_of;
+pub use watches::watch_of;

@@ -6,6 +6,7 @@ use crate::simulator::Inspector;
 use crate::simulator::Simulator;
 use crate::spec::Plan;
 use std::collections::BTreeMap;
+use zabsim_guarantees::checks::Check;
 use zabsim_guarantees::{CommittedLog, Options};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::recording::ProgramLane;
@@ -23,6 +24,9 @@ pub trait Extension: Send {
 
     /// Stops the hosts at the end of the run. Returns the output of real servers, by file name.
     fn stop_hosts(&self, simulator: &mut Simulator) -> BTreeMap<String, Vec<u8>>;
+
+    /// Returns the checks of the applications that built-in clients can run.
+    fn application_checks(&self) -> &'static [Check];
 
     /// Searches for a log that explains the clients' history, if the servers do not use ZAB.
     /// Appends each check's result to `checks`. The finding is undecided if such a log may exist.

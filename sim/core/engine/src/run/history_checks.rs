@@ -7,7 +7,7 @@ use crate::simulator::Ending;
 use crate::simulator::Inspector;
 use crate::spec::Plan;
 use zabsim_collections::CompactSort;
-use zabsim_guarantees::checks::Pieces;
+use zabsim_guarantees::checks::{Check, Pieces};
 use zabsim_guarantees::{
     CommittedLog, Options, Settings, Staleness, Start, diagnose_run, name_changes,
 };
@@ -84,7 +84,11 @@ fn model_settings(run: &Inspector<'_>) -> Settings {
 }
 
 /// Returns the facts about the run that the history checks need.
-pub(super) fn check_options(run: &Inspector<'_>, ending: &Ending) -> Options {
+pub(super) fn check_options(
+    run: &Inspector<'_>,
+    ending: &Ending,
+    applications: &'static [Check],
+) -> Options {
     let ensemble = &run.plan.ensemble;
     let mut options = Options {
         // A real leader responds to its own clients' syncs from its applied tree, which can lag
@@ -111,6 +115,7 @@ pub(super) fn check_options(run: &Inspector<'_>, ending: &Ending) -> Options {
             .is_none_or(|servers| {
                 !servers.mixes_versions() && name_changes(run.recorder.history())
             }),
+        applications,
         ..Options::default()
     };
     for (client, address) in run.clients.client_addresses() {
@@ -126,10 +131,11 @@ pub fn check_segment(
     run: &Inspector<'_>,
     pieces: &mut Pieces,
     since: Time,
+    applications: &'static [Check],
 ) -> (Vec<zabsim_guarantees::checks::Report>, bool) {
     // Requests may still be in flight, so pass an ending for which the checks do not expect
     // everything to have been delivered.
-    let options = check_options(run, &Ending::Violated);
+    let options = check_options(run, &Ending::Violated, applications);
     if !run.servers.log().lost.is_empty() {
         let (history, log) = (run.recorder.history(), run.servers.log());
         let all = lost_ensembles::check(

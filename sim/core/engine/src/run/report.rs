@@ -36,7 +36,8 @@ pub(super) fn conclude(
         .clients
         .capture_process_opportunities(&simulator.recorder);
     let checks_started = real_time::now();
-    let options = check_options(&simulator.inspector(), &ending);
+    let applications = extension.map_or(&[][..], Extension::application_checks);
+    let options = check_options(&simulator.inspector(), &ending, applications);
     let mut checks = FinalChecks::run(&mut simulator, &options, &mut ending, extension);
     let checks_time =
         checks_started.elapsed() + Duration::from_nanos(simulator.checks.elapsed_ns());

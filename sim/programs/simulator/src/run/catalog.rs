@@ -5,8 +5,7 @@ use zabsim_invariants::STEP_CHECKS;
 /// Returns the name and description of every check: step invariants, history checks, liveness and
 /// application properties. In a report, a property's name can have a suffix, as in `prints:worker`.
 pub fn checks() -> Vec<(&'static str, &'static str)> {
-    let history = zabsim_model::checks::ALL
-        .iter()
+    let history = zabsim_model::checks::all(zabsim_model::applications::CHECKS)
         .map(|check| (check.name, check.about));
     let well_formed = (
         "well-formed",

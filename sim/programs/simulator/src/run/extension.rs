@@ -21,6 +21,7 @@ use zabsim_engine::run::extension::{Extension, RunFacts};
 use zabsim_engine::simulator::Inspector;
 use zabsim_engine::simulator::Simulator;
 use zabsim_engine::spec::Plan;
+use zabsim_model::checks::Check;
 use zabsim_model::{CommittedLog, Options};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::circumstances::{Acceptance, Accepted};
@@ -90,6 +91,10 @@ impl Extension for HostExtension {
             );
         }
         server_logs
+    }
+
+    fn application_checks(&self) -> &'static [Check] {
+        zabsim_model::applications::CHECKS
     }
 
     fn search_log(

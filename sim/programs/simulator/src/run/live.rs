@@ -255,7 +255,12 @@ impl<'a> Live<'a> {
     /// The history so far then cannot affect later events, so it is not checked again until the run
     /// ends.
     pub fn check_since(&mut self, since: Time) -> (Vec<CheckReport>, bool) {
-        check_segment(&self.simulator.inspector(), &mut self.pieces, since)
+        check_segment(
+            &self.simulator.inspector(),
+            &mut self.pieces,
+            since,
+            zabsim_model::applications::CHECKS,
+        )
     }
 
     /// Whether any claim was made or still held at or after `since`.

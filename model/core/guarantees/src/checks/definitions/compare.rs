@@ -4,7 +4,7 @@
 use super::cases::{RequestMix, copy, corrupt_run, generate_recipe_run, generate_run, script};
 use super::{Input, Verdicts, index_history, recipes, service, watches};
 use crate::checks::testing::Run;
-use crate::checks::{ALL, Evidence};
+use crate::checks::{Evidence, all};
 use proptest::prelude::*;
 use proptest::test_runner::{TestCaseError, TestRunner};
 use std::cell::RefCell;
@@ -40,7 +40,7 @@ fn compare(
     };
     for (names, legal) in define(&input) {
         let mut reason = Vec::new();
-        for check in ALL.iter().filter(|check| names.contains(&check.name)) {
+        for check in all(&[]).filter(|check| names.contains(&check.name)) {
             let report = check.report(check.examine(&evidence));
             reason.extend(report.violation.map(|violation| violation.message));
         }

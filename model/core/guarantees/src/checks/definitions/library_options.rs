@@ -27,6 +27,7 @@ macro_rules! convert {
                     leader_may_lag: options.leader_may_lag,
                     own_writes_first: options.own_writes_first,
                     unaware: options.unaware.clone(),
+                    applications: &[],
                 }
             }
         }

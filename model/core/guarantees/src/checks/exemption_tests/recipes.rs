@@ -1,4 +1,4 @@
-//! Tests the exemptions in the checks of recipes and applications.
+//! Tests the exemptions in the checks of recipes.
 
 use super::*;
 
@@ -149,20 +149,6 @@ fn an_element_must_be_done_before_its_delete_is_sent() {
     ensemble.invoke(1, delete("/queue/a"));
     ensemble.step(1, "/queue", RecipeStep::ItemDone { item });
     assert_verdict(&ensemble.quiesce_and_finish(), "at-least-once", false);
-}
-
-#[test]
-fn a_client_may_call_a_removed_instance_for_one_session_timeout() {
-    // Sessions last 4,000 ms, and recording the call takes 1 ms.
-    for (pause_ms, is_legal) in [(3_997, true), (4_000, false)] {
-        let mut ensemble = TestEnsemble::new(2, 1);
-        ensemble.execute(1, create("/instance"));
-        ensemble.execute(1, set("/instance", discovery::READY));
-        ensemble.execute(1, delete("/instance"));
-        ensemble.pause(pause_ms);
-        ensemble.step(2, "/instance", RecipeStep::Called);
-        assert_verdict(&ensemble.finish(), "live-traffic", is_legal);
-    }
 }
 
 #[test]

@@ -261,11 +261,13 @@ impl<'a> Call<'a> {
     }
 
     #[inline]
+    /// The call's ID in the history.
     pub fn id(&self) -> CallId {
         self.invocation().0
     }
 
     #[inline]
+    /// The request.
     pub fn op(&self) -> &'a Op {
         self.invocation().1
     }
@@ -278,11 +280,13 @@ impl<'a> Call<'a> {
     }
 
     #[inline]
+    /// The client that sent the request.
     pub fn process(&self) -> ProcessId {
         self.invoke_event.process
     }
 
     #[inline]
+    /// The result that the client has received.
     pub fn outcome(&self) -> Outcome<'a> {
         match (self.end, self.reply) {
             (OutcomeKind::Ok, Some(reply)) => Outcome::Ok(reply),
@@ -353,6 +357,7 @@ impl<'a> Call<'a> {
     }
 
     #[inline]
+    /// Whether the request reads the tree.
     pub fn is_read(&self) -> bool {
         self.flags.contains(CallFlags::READ)
     }
@@ -364,6 +369,7 @@ impl<'a> Call<'a> {
     }
 
     #[inline]
+    /// Whether the request is a `sync`.
     pub fn is_sync(&self) -> bool {
         self.flags.contains(CallFlags::SYNC)
     }
@@ -375,6 +381,7 @@ impl<'a> Call<'a> {
     }
 
     #[inline]
+    /// Whether the request is a `multi`.
     pub fn is_multi(&self) -> bool {
         self.flags.contains(CallFlags::MULTI)
     }

@@ -37,12 +37,14 @@ pub struct RecipeRecord {
     pub client: u32,
     /// The index of the step's path in [`History::objects`].
     pub object: u32,
+    /// The step.
     pub step: RecipeStep,
 }
 
 /// A session's calls.
 #[derive(Clone, Debug)]
 pub struct SessionCalls {
+    /// The session.
     pub session: SessionId,
     /// The indexes of the calls, in invocation order.
     pub invoked_calls: Vec<u32>,
@@ -53,6 +55,7 @@ pub struct SessionCalls {
 /// An indexed history.
 #[derive(Debug)]
 pub struct History<'a> {
+    /// The events, in order.
     pub events: &'a [HistoryEvent],
     /// All calls, in invocation order.
     pub calls: Vec<Call<'a>>,

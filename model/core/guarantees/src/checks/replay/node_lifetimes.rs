@@ -11,17 +11,18 @@ use zabsim_types::{Data, SessionId, Zxid};
 /// A creation, data change or deletion of a node. The default stands for a node that has never
 /// existed.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Change<'a> {
+pub struct Change<'a> {
+    /// The transaction.
     pub zxid: Zxid,
     /// The node's data after the change, or `None` if the node was deleted.
     pub data: Option<&'a Data>,
 }
 
 /// The changes of a node, in order.
-pub(crate) type NodeChanges<'a> = Vec<Change<'a>>;
+pub type NodeChanges<'a> = Vec<Change<'a>>;
 
 /// The changes to every node, by path.
-pub(crate) fn lifetimes_of<'a>(replay: &'a Replay<'_>) -> BTreeMap<&'a str, NodeChanges<'a>> {
+pub fn lifetimes_of<'a>(replay: &'a Replay<'_>) -> BTreeMap<&'a str, NodeChanges<'a>> {
     let mut changes_by_path: BTreeMap<&str, NodeChanges<'_>> = BTreeMap::new();
     let mut ephemerals: BTreeMap<&str, SessionId> = BTreeMap::new();
     // The ephemeral nodes that each session has ever owned. `ephemerals` has the current owners.

@@ -11,8 +11,10 @@ use zabsim_types::{Data, SessionId, ZPath, Zxid};
 
 /// A node as it was before the first transaction of the log.
 #[derive(Debug)]
-pub(crate) struct StartingNode {
+pub struct StartingNode {
+    /// The node's path.
     pub path: ZPath,
+    /// The node's data.
     pub data: Data,
     /// The transaction that created the node.
     pub czxid: Zxid,
@@ -24,7 +26,7 @@ pub(crate) struct StartingNode {
 
 /// The nodes before the first transaction of the log, except those that an empty database has too.
 #[derive(Debug)]
-pub(crate) struct StartingNodes {
+pub struct StartingNodes {
     /// The nodes. They are unsorted, because a tree can have millions of nodes and most checks need
     /// few or none.
     nodes: Vec<StartingNode>,

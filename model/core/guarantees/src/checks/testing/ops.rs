@@ -1,6 +1,6 @@
 //! Shorthand constructors for the requests in tests, and the transactions that requests produce.
 
-use crate::committed_log::{TxnKind, life_of};
+use crate::{TxnKind, life_of};
 use zabsim_types::{Acl, CreateMode, ErrorCode, Op, OpResult, Reply, SyncMode};
 
 fn create_with_mode(path: &str, mode: CreateMode) -> Op {
@@ -13,34 +13,34 @@ fn create_with_mode(path: &str, mode: CreateMode) -> Op {
     }
 }
 
-pub(in crate::checks) fn create(path: &str) -> Op {
+pub(crate) fn create(path: &str) -> Op {
     create_with_mode(path, CreateMode::Persistent)
 }
 
-pub(in crate::checks) fn ephemeral(path: &str) -> Op {
+pub(crate) fn ephemeral(path: &str) -> Op {
     create_with_mode(path, CreateMode::Ephemeral)
 }
 
-pub(in crate::checks) fn container(path: &str) -> Op {
+pub(crate) fn container(path: &str) -> Op {
     create_with_mode(path, CreateMode::Container)
 }
 
-pub(in crate::checks) fn sequential(path: &str) -> Op {
+pub(crate) fn sequential(path: &str) -> Op {
     create_with_mode(path, CreateMode::PersistentSequential)
 }
 
-pub(in crate::checks) fn ephemeral_sequential(path: &str) -> Op {
+pub(crate) fn ephemeral_sequential(path: &str) -> Op {
     create_with_mode(path, CreateMode::EphemeralSequential)
 }
 
-pub(in crate::checks) fn delete(path: &str) -> Op {
+pub(crate) fn delete(path: &str) -> Op {
     Op::Delete {
         path: path.into(),
         version: -1,
     }
 }
 
-pub(in crate::checks) fn set(path: &str, data: &str) -> Op {
+pub(crate) fn set(path: &str, data: &str) -> Op {
     Op::SetData {
         path: path.into(),
         data: Some(data.as_bytes().into()),
@@ -48,35 +48,35 @@ pub(in crate::checks) fn set(path: &str, data: &str) -> Op {
     }
 }
 
-pub(in crate::checks) fn get(path: &str) -> Op {
+pub(crate) fn get(path: &str) -> Op {
     Op::GetData {
         path: path.into(),
         watch: false,
     }
 }
 
-pub(in crate::checks) fn watch(path: &str) -> Op {
+pub(crate) fn watch(path: &str) -> Op {
     Op::GetData {
         path: path.into(),
         watch: true,
     }
 }
 
-pub(in crate::checks) fn exists(path: &str) -> Op {
+pub(crate) fn exists(path: &str) -> Op {
     Op::Exists {
         path: path.into(),
         watch: false,
     }
 }
 
-pub(in crate::checks) fn watch_exists(path: &str) -> Op {
+pub(crate) fn watch_exists(path: &str) -> Op {
     Op::Exists {
         path: path.into(),
         watch: true,
     }
 }
 
-pub(in crate::checks) fn list(path: &str) -> Op {
+pub(crate) fn list(path: &str) -> Op {
     Op::GetChildren {
         path: path.into(),
         watch: false,
@@ -84,7 +84,7 @@ pub(in crate::checks) fn list(path: &str) -> Op {
     }
 }
 
-pub(in crate::checks) fn watch_children(path: &str) -> Op {
+pub(crate) fn watch_children(path: &str) -> Op {
     Op::GetChildren {
         path: path.into(),
         watch: true,
@@ -92,20 +92,20 @@ pub(in crate::checks) fn watch_children(path: &str) -> Op {
     }
 }
 
-pub(in crate::checks) fn sync(mode: SyncMode) -> Op {
+pub(crate) fn sync(mode: SyncMode) -> Op {
     Op::Sync {
         path: "/".into(),
         mode,
     }
 }
 
-pub(in crate::checks) fn multi<const N: usize>(ops: [Op; N]) -> Op {
+pub(crate) fn multi<const N: usize>(ops: [Op; N]) -> Op {
     Op::Multi { ops: ops.into() }
 }
 
 /// The transaction that the update `op` produces with this `result`. A `result` of `None` means
 /// success, and is not supported for a multi.
-pub(in crate::checks) fn effect_of(op: &Op, result: Option<&OpResult>) -> TxnKind {
+pub(crate) fn effect_of(op: &Op, result: Option<&OpResult>) -> TxnKind {
     let error = match result {
         Some(Err(code)) => Some(*code),
         Some(Ok(Reply::MultiFailed { errors })) => {

@@ -2,11 +2,11 @@
 
 use super::ops::effect_of;
 use crate::checks::{Options, Report, check_all};
-use crate::committed_log::{CommittedLog, CommittedTxn};
+use crate::{CommittedLog, CommittedTxn};
 use zabsim_types::*;
 
 /// The input of the checks: a history, its committed log (`witness`) and the options.
-pub(in crate::checks) struct Run {
+pub(crate) struct Run {
     pub history: Vec<HistoryEvent>,
     pub witness: CommittedLog,
     pub options: Options,
@@ -68,7 +68,7 @@ impl Run {
 }
 
 /// The report of the check `name` on `run`. Panics if there is no such check.
-pub(in crate::checks) fn report(run: &Run, name: &str) -> Report {
+pub(crate) fn report(run: &Run, name: &str) -> Report {
     let reports = run.reports();
     let report = reports.iter().find(|report| report.name == name);
     report

@@ -15,7 +15,7 @@ use zabsim_types::cause::Diagnosis;
 use zabsim_types::discovery::READY;
 use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, Zxid, diagnosis};
 
-pub(crate) const CHECK: Check = Check {
+pub(super) const CHECK: Check = Check {
     name: "live-traffic",
     about: "No client calls an instance that has been deregistered or not ready for longer than a \
             session timeout.",
@@ -135,7 +135,7 @@ fn find_unavailability(
 
 #[cfg(test)]
 mod tests {
-    use crate::checks::testing::{TestEnsemble, create, delete, report, set};
+    use crate::applications::testing::{TestEnsemble, create, delete, report, set};
     use zabsim_types::RecipeStep;
 
     const NAME: &str = "live-traffic";

@@ -8,9 +8,9 @@
 //! that, the run's plan. Definitions and plans that existed before the log's first transaction are
 //! left out, because the history does not show which of their tasks have already taken effect.
 
+use crate::TxnKind;
 use crate::checks::replay::history::{At, RecipeRecord};
 use crate::checks::{Evidence, Skipped};
-use crate::committed_log::TxnKind;
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::workflow::Workflow;
 use zabsim_types::{RecipeStep, Zxid, parent_of};

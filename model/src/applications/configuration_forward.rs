@@ -17,7 +17,7 @@ use zabsim_collections::Lookup;
 use zabsim_types::workflow::TaskPath;
 use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis};
 
-pub(crate) const CHECK: Check = Check {
+pub(super) const CHECK: Check = Check {
     name: "configuration-forward",
     about: "Neither a client nor a workflow run reverts to an older configuration.",
     run,
@@ -96,7 +96,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checks::testing::{TestEnsemble, create, report, set};
+    use crate::applications::testing::{TestEnsemble, create, report, set};
     use zabsim_types::{RecipeStep, Zxid};
 
     const NAME: &str = "configuration-forward";

@@ -15,7 +15,7 @@ use crate::checks::replay::history::NEVER;
 use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_types::{diagnosis, parent_of};
 
-pub(crate) const CHECK: Check = Check {
+pub(super) const CHECK: Check = Check {
     name: "every-due-run",
     about: "A workflow runs only when it is due, and every due run eventually completes all its \
             tasks.",
@@ -86,7 +86,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checks::testing::{TestEnsemble, create, report, set};
+    use crate::applications::testing::{TestEnsemble, create, report, set};
     use zabsim_types::{RecipeStep, Zxid};
 
     #[test]

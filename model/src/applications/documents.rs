@@ -14,13 +14,13 @@
 //! Source: Elasticsearch's resiliency page, on deleted documents that return and on lost updates;
 //! its external versioning.
 
+use crate::TxnKind;
 use crate::checks::replay::history::{At, NEVER};
 use crate::checks::{Check, Evidence, Finding, Skipped};
-use crate::committed_log::TxnKind;
 use zabsim_collections::Lookup;
 use zabsim_types::{ProcessId, RecipeStep, Zxid, diagnosis, parent_of};
 
-pub(crate) const CHECK: Check = Check {
+pub(super) const CHECK: Check = Check {
     name: "documents",
     about: "A stored document never reverts to an older version, and eventually has the latest.",
     run,
@@ -93,7 +93,7 @@ fn changed_document<'a>(element: &str, data: &'a [u8]) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checks::testing::{Run, TestEnsemble, create, report};
+    use crate::applications::testing::{Run, TestEnsemble, create, report};
     use zabsim_types::{CreateMode, Op, RecipeStep, Zxid};
 
     fn enqueue_change(ensemble: &mut TestEnsemble, element: &str, data: &str) -> Zxid {

@@ -16,7 +16,7 @@ use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::{Lookup, LookupSet};
 use zabsim_types::{HistoryKind, ProcessId, RecipeStep, SessionChange, Zxid, diagnosis};
 
-pub(crate) const CHECK: Check = Check {
+pub(super) const CHECK: Check = Check {
     name: "rollout",
     about: "A client never installs an older release, and eventually has the latest.",
     run,
@@ -91,7 +91,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checks::testing::{Run, TestEnsemble, create, report, set};
+    use crate::applications::testing::{Run, TestEnsemble, create, report, set};
     use zabsim_types::{Op, RecipeStep, Zxid};
 
     fn record_install(ensemble: &mut TestEnsemble, change: Zxid) {

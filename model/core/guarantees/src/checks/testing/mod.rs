@@ -5,16 +5,17 @@
 //! to a replica and has queues for requests and responses. The test decides when the leader
 //! commits, when each replica applies and when each client receives.
 
+pub(crate) mod initial_tree;
 mod ops;
 mod run;
 
-use super::Options;
-use crate::committed_log::{CommittedLog, CommittedTxn, TxnKind};
+use crate::Options;
 use crate::reference::{
     AccessContext, InitialTree, Model, Settings, Stamp, WatchTable, digest, watch_of,
 };
-pub(super) use ops::*;
-pub(super) use run::{Run, report};
+use crate::{CommittedLog, CommittedTxn, TxnKind};
+pub(crate) use ops::*;
+pub(crate) use run::{Run, report};
 use std::collections::{BTreeMap, VecDeque};
 use zabsim_types::*;
 
@@ -101,7 +102,7 @@ struct Client {
 
 /// A simulated ensemble with its clients.
 #[derive(Clone)]
-pub(super) struct TestEnsemble {
+pub(crate) struct TestEnsemble {
     leader: Model,
     /// The committed entries, for the replicas to apply.
     log: Vec<(Stamp, Entry)>,

@@ -8,7 +8,7 @@ use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_types::workflow::TaskPath;
 use zabsim_types::{ProcessId, diagnosis};
 
-pub(crate) const CHECK: Check = Check {
+pub(super) const CHECK: Check = Check {
     name: "dependencies-first",
     about: "A workflow task takes effect only after all its dependencies.",
     run,
@@ -52,7 +52,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checks::testing::{TestEnsemble, create, report, set};
+    use crate::applications::testing::{TestEnsemble, create, report, set};
     use zabsim_types::{RecipeStep, Zxid};
 
     #[test]

@@ -11,7 +11,7 @@ use crate::checks::{Check, Evidence, Finding, Skipped};
 use zabsim_collections::Lookup;
 use zabsim_types::{ProcessId, diagnosis};
 
-pub(crate) const CHECK: Check = Check {
+pub(super) const CHECK: Check = Check {
     name: "effective-once",
     about: "Each side effect outside ZooKeeper happens at most once.",
     run,
@@ -44,7 +44,7 @@ fn run(evidence: &Evidence<'_>) -> Result<Finding, Skipped> {
 
 #[cfg(test)]
 mod tests {
-    use crate::checks::testing::{TestEnsemble, report};
+    use crate::applications::testing::{TestEnsemble, report};
     use zabsim_types::{RecipeStep, Zxid};
 
     #[test]

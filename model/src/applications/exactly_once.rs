@@ -14,16 +14,16 @@
 //! Source: Akidau et al., "The dataflow model" (VLDB 2015), and "MillWheel" (VLDB 2013) on
 //! checkpoints and exactly-once delivery.
 
+use crate::TxnKind;
 use crate::checks::replay::history::NEVER;
 use crate::checks::replay::starting_nodes::StartingNodes;
 use crate::checks::{Check, Evidence, Finding, Skipped};
-use crate::committed_log::TxnKind;
 use zabsim_collections::{Lookup, SortedMap};
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::pipeline::{Aggregate, Checkpoint, Element};
 use zabsim_types::{diagnosis, parent_of};
 
-pub(crate) const CHECK: Check = Check {
+pub(super) const CHECK: Check = Check {
     name: "exactly-once",
     about: "A pipeline's results match a sequential run: each element counts exactly once, in one \
             window.",
@@ -197,7 +197,7 @@ impl Pipeline {
 
 #[cfg(test)]
 mod tests {
-    use crate::checks::testing::{Run, TestEnsemble, create, report, set};
+    use crate::applications::testing::{Run, TestEnsemble, create, report, set};
 
     /// Checks a pipeline of three elements in 100 ms windows, after writing `sets` (node name and
     /// data) in order. Returns whether the check passes, and the report's detail.

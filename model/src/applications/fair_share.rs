@@ -8,14 +8,14 @@
 //! Source: Karger et al., "Consistent hashing and random trees" (STOC'97), monotonicity; Mirrokni,
 //! Thorup and Zadimoghaddam, "Consistent hashing with bounded loads" (SODA'18).
 
+use crate::TxnKind;
 use crate::checks::{Check, Evidence, Finding, Skipped};
-use crate::committed_log::TxnKind;
 use zabsim_collections::Lookup;
 use zabsim_types::cause::Diagnosis;
 use zabsim_types::routing::Routing;
 use zabsim_types::{Zxid, diagnosis};
 
-pub(crate) const CHECK: Check = Check {
+pub(super) const CHECK: Check = Check {
     name: "fair-share",
     about: "Shards are balanced across a cluster's nodes, and rebalancing moves only those that \
             must move.",
@@ -94,7 +94,7 @@ fn find_needless_move(previous: &Routing, table: &Routing) -> Option<Diagnosis> 
 
 #[cfg(test)]
 mod tests {
-    use crate::checks::testing::{TestEnsemble, create, report, set};
+    use crate::applications::testing::{TestEnsemble, create, report, set};
 
     /// Writes `tables` in order. Returns whether the check passes, and the report's detail.
     fn run_check(tables: &[&str]) -> (bool, String) {
