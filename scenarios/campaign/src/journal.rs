@@ -11,12 +11,12 @@
 //!
 //! A merged journal has several headers, each of which applies to the runs up to the next one.
 
-pub(super) mod upgrade;
-
+use super::files::{COVERAGE, WARNINGS, read_table};
 use super::header::{Header, JOURNAL_SCHEMA};
 use super::record::{HUNG, RunRecord, SKIPPED, SUSPECTED};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -24,6 +24,7 @@ use zabsim_driver::outputs;
 use zabsim_model::intake::json_lines::{JsonLines, is_surrounding_text};
 use zabsim_model::intake::text::{Utf8, utf8};
 use zabsim_model::intake::{json, json_error_message};
+use zabsim_store::journal::{SubjectMarks, has_results_in_files};
 use zabsim_types::run::Verdict;
 use zabsim_types::write_error;
 use zabsim_types::{Error, error};
@@ -110,14 +111,31 @@ pub fn read(
     path: &Path,
     mut take: impl FnMut(Entry) -> Result<(), Error>,
 ) -> Result<Extent, Error> {
-    let mut upgrade = upgrade::Upgrade::new(path.parent());
+    let (mut unread_dir, mut subjects) = (path.parent(), SubjectMarks::default());
     read_stored(path, |mut entry| {
         match &mut entry {
-            Entry::Header(header) => upgrade.header(header)?,
-            Entry::Run(run) => upgrade.run(run),
+            Entry::Header(header) => {
+                subjects = SubjectMarks::take(&mut header.probes);
+                header.subjects = header.subjects.max(subjects.count());
+                let has_files = has_results_in_files(header.schema);
+                if let Some(dir) = unread_dir.take_if(|_| has_files) {
+                    header.inherited.coverage = read_table(dir, COVERAGE)?;
+                    header.inherited.notes = read_table::<Warnings>(dir, WARNINGS)?.runs;
+                }
+                if has_files || header.subjects > 0 {
+                    header.schema = JOURNAL_SCHEMA;
+                }
+            }
+            Entry::Run(run) => run.missed.extend(subjects.take_missed(&mut run.marks)),
         }
         take(entry)
     })
+}
+
+/// The part of `warnings.json` that cannot be computed from the journal.
+#[derive(Default, Deserialize)]
+struct Warnings {
+    runs: BTreeSet<String>,
 }
 
 /// Like [`read`], but reads no other file, and leaves the marks of earlier releases as they are.

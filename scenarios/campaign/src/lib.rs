@@ -86,7 +86,6 @@ pub use worker::serve_sharing;
 
 pub use files::{JOURNAL, SUMMARY, WHY, journal_in, read_summary};
 pub use hunt::{Catch, Hunt, MAJORITY, RANGES};
-pub use journal::upgrade::is_subject_mark;
 pub use journal::without_runs;
 pub use seeds::{Seeds, Shard};
 pub use shrink_runs::ShrinkRuns;
