@@ -188,3 +188,66 @@ fn a_node_restarts_after_its_panic() {
         Ok(())
     });
 }
+
+#[test]
+fn system_time_agrees_with_the_nodes_and_the_client() {
+    simulate(1..=2, |sim| async move {
+        let client = sim.connect().await;
+        let (_, stat) = client
+            .create_stat("/job", "", CreateMode::Persistent)
+            .await?;
+        let now = std::time::UNIX_EPOCH.elapsed()?.as_millis() as i64;
+        let own = client.system_time().duration_since(std::time::UNIX_EPOCH)?;
+        assert!((now - stat.mtime).abs() < 1_000, "{now} {stat:?}");
+        assert!((now - own.as_millis() as i64).abs() < 5, "{now} {own:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_graceful_stop_reaches_a_handler_and_kills_one_that_takes_too_long() {
+    for (cleanup, expected) in [(ms(2_000), 1), (ms(20_000), 0)] {
+        let script = "fault = [{ at = '3s', do = { restart = 'app' } }]";
+        zabsim::ensemble(3)
+            .script(script)
+            .simulate([1], |sim| async move {
+                let (starts, cleanups) = (Count::default(), Count::default());
+                let counts = (starts.clone(), cleanups.clone());
+                sim.process("app", move |client| {
+                    let (starts, cleanups) = counts.clone();
+                    async move {
+                        starts.add();
+                        madsim::signal::ctrl_c().await?;
+                        client.sleep(cleanup).await;
+                        client.exists("/").await?;
+                        cleanups.add();
+                        Ok(())
+                    }
+                });
+                sim.sleep(ms(30_000)).await;
+                assert_eq!((starts.get(), cleanups.get()), (2, expected));
+                Ok(())
+            });
+    }
+}
+
+#[test]
+fn a_delay_between_processes_slows_their_messages_until_it_ends() {
+    let delay = "{ between = 'sender', and = 'receiver', extra = ['5s', '6s'] }";
+    let script = &format!("fault = [{{ at = '4s', do = {{ delay = {delay} }}, for = '3s' }}]");
+    zabsim::ensemble(3)
+        .script(script)
+        .simulate([1], |sim| async move {
+            let (_, received) = pair(&sim).await;
+            let mut counts = Vec::new();
+            for at_ms in [4_500, 6_900, 8_000] {
+                sim.sleep(ms(at_ms - sim.now().as_ms())).await;
+                counts.push(received.get());
+            }
+            assert!(
+                counts[0] == counts[1] && counts[1] < counts[2],
+                "{counts:?}"
+            );
+            Ok(())
+        });
+}

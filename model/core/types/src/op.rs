@@ -521,6 +521,34 @@ impl Reply {
             _ => None,
         }
     }
+
+    /// Adds `by_ms` milliseconds to the times of each `Stat`. System nodes keep the time 0.
+    pub fn shift_times(&mut self, by_ms: i64) {
+        match self {
+            Reply::Created {
+                stat: Some(stat), ..
+            }
+            | Reply::Children {
+                stat: Some(stat), ..
+            }
+            | Reply::Set { stat }
+            | Reply::Exists { stat }
+            | Reply::Data { stat, .. }
+            | Reply::Acl { stat, .. }
+            | Reply::AclSet { stat }
+            | Reply::Reconfigured { stat, .. } => {
+                let times = [&mut stat.ctime, &mut stat.mtime].into_iter();
+                times
+                    .filter(|time| **time != 0)
+                    .for_each(|time| *time += by_ms);
+            }
+            Reply::Multi { results } => results.iter_mut().for_each(|part| part.shift_times(by_ms)),
+            Reply::MultiRead { results } => {
+                (results.iter_mut().flatten()).for_each(|part| part.shift_times(by_ms))
+            }
+            _ => {}
+        }
+    }
 }
 
 /// The result of a request that got a reply.

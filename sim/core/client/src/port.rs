@@ -385,6 +385,8 @@ pub(crate) struct Inner {
     /// The wall clock of a simulated client.
     wall_clock: WallClock,
     has_read_wall_clock: bool,
+    /// The time that is added to every date that the program sees, in milliseconds.
+    date_shift_ms: i64,
     /// The API log, or `None` if the driver keeps none or the process has crashed.
     pub(crate) log: Option<LogWriter>,
     /// The last result of [`Inner::next_untraced_id`].
@@ -549,6 +551,7 @@ impl Inner {
             real: None,
             wall_clock: WallClock::default(),
             has_read_wall_clock: false,
+            date_shift_ms: 0,
             log: None,
             last_untraced_id: 0,
         }
@@ -680,7 +683,20 @@ impl Inner {
     }
 
     /// Passes a request's outcome to its recipient. Returns the tasks to wake.
-    fn complete(&mut self, call: CallId, outcome: Outcome) -> impl Iterator<Item = Waker> + use<> {
+    fn complete(
+        &mut self,
+        call: CallId,
+        mut outcome: Outcome,
+    ) -> impl Iterator<Item = Waker> + use<> {
+        if let (
+            Outcome::Replied {
+                result: Ok(reply), ..
+            },
+            by_ms @ 1..,
+        ) = (&mut outcome, self.date_shift_ms)
+        {
+            reply.shift_times(by_ms);
+        }
         // Most outcomes wake only the caller, which needs no allocation.
         let (mut wakers, mut caller) = (Vec::new(), None);
         if self.pending_close == Some(call) {

@@ -152,6 +152,11 @@ impl Port {
         self.lock().wall_clock = clock;
     }
 
+    /// Makes the wall clock and the times of nodes appear later by `by_ms` milliseconds.
+    pub fn shift_dates(&self, by_ms: i64) {
+        self.lock().date_shift_ms = by_ms;
+    }
+
     /// Whether the program has called [`Client::system_time`](crate::Client::system_time).
     pub fn has_read_wall_clock(&self) -> bool {
         self.lock().has_read_wall_clock
@@ -165,10 +170,9 @@ impl Port {
         }
         port.has_read_wall_clock = true;
         port.note_place(super::Activity::ReadsWallClock);
-        let micros = port
-            .now
-            .0
-            .saturating_add_signed(port.wall_clock.offset_at(port.now));
+        let micros = port.now.0.saturating_add_signed(
+            port.wall_clock.offset_at(port.now) + port.date_shift_ms * 1_000,
+        );
         SystemTime::UNIX_EPOCH + Duration::from_micros(micros)
     }
 }

@@ -1,10 +1,42 @@
 //! The event loop. It advances virtual time, and passes each event to its subsystem.
 
+use super::Inspector;
 use super::Simulator;
 use crate::environment::event_queue::Event;
 use crate::environment::network::{Arrival, Item, Node};
 use crate::faults::Ends;
 use zabsim_types::Time;
+
+impl Inspector<'_> {
+    /// Whether `arrival` opens a connection from a host that has all its allowed connections to
+    /// that server. The simulator applies this limit, because built-in clients share one address.
+    fn exceeds_host_limit(&self, arrival: &Arrival) -> bool {
+        #[derive(PartialEq)]
+        enum Host {
+            Machine(usize),
+            BuiltInClient(Node),
+            /// The real machine, on which all external clients run.
+            Outside,
+        }
+        let host_of = |node: Node| {
+            let client = &self.clients[(node as usize).checked_sub(self.servers.len())?];
+            Some(match client.owner() {
+                Some(index) => {
+                    Host::Machine(self.clients.programs()[index].machine.unwrap_or(index))
+                }
+                None if client.external.is_some() => Host::Outside,
+                None => Host::BuiltInClient(node),
+            })
+        };
+        let (Item::Syn, Some(host)) = (&arrival.item, host_of(arrival.from)) else {
+            return false;
+        };
+        let links = self.net.live_at(arrival.to).iter();
+        let hosts = links.filter_map(|link| host_of(self.net.initiator(*link)));
+        hosts.filter(|other| *other == host).count()
+            > self.plan.ensemble.host_connections_max as usize
+    }
+}
 
 impl Simulator {
     /// Handles the events due at or before `until`, stopping early if the run halts or its history
@@ -177,7 +209,7 @@ impl Simulator {
     fn deliver_arrival(&mut self, arrival: Arrival) {
         match arrival.to < self.servers.len() as u32 {
             true if self.plan.ensemble.host_connections_max > 0
-                && self.exceeds_host_limit(&arrival) =>
+                && self.inspector().exceeds_host_limit(&arrival) =>
             {
                 self.recorder.count_mark("too-many-connections");
                 (self.net).close_gracefully(&mut self.queue, self.now, arrival.link, arrival.to);
@@ -185,34 +217,5 @@ impl Simulator {
             true => self.servers.backend().deliver(self, arrival),
             false => self.arrive_at_client(arrival),
         }
-    }
-
-    /// Whether `arrival` opens a connection from a host that has all its allowed connections to that
-    /// server. The simulator applies this limit, because built-in clients share one address.
-    fn exceeds_host_limit(&self, arrival: &Arrival) -> bool {
-        #[derive(PartialEq)]
-        enum Host {
-            Machine(usize),
-            BuiltInClient(Node),
-            /// The real machine, on which all external clients run.
-            Outside,
-        }
-        let host_of = |node: Node| {
-            let client = &self.clients[(node as usize).checked_sub(self.servers.len())?];
-            Some(match client.owner() {
-                Some(index) => {
-                    Host::Machine(self.clients.programs()[index].machine.unwrap_or(index))
-                }
-                None if client.external.is_some() => Host::Outside,
-                None => Host::BuiltInClient(node),
-            })
-        };
-        let (Item::Syn, Some(host)) = (&arrival.item, host_of(arrival.from)) else {
-            return false;
-        };
-        let links = self.net.live_at(arrival.to).iter();
-        let hosts = links.filter_map(|link| host_of(self.net.initiator(*link)));
-        hosts.filter(|other| *other == host).count()
-            > self.plan.ensemble.host_connections_max as usize
     }
 }

@@ -336,6 +336,15 @@ impl Executor for Madsim {
         self.run_queue.was_woken_from_outside()
     }
 
+    fn start_date_us(&self) -> Option<u64> {
+        let since_epoch = self
+            .clock
+            .now_time()
+            .duration_since(std::time::UNIX_EPOCH)
+            .ok()?;
+        Some(Time::micros(since_epoch - self.clock.elapsed()))
+    }
+
     fn advance(&mut self, limit: Time, simulator: &dyn SimulatorView) -> Option<Time> {
         if limit <= self.now || self.panic.is_some() {
             None
@@ -415,6 +424,21 @@ impl Nodes for Madsim {
         self.with_node(from, |network, from| {
             network.set_blocked(from, to, is_blocked)
         });
+    }
+
+    fn set_delay(&mut self, extra_us: Option<(u64, u64)>) {
+        (self.network.iter_mut()).for_each(|network| network.set_delay(extra_us));
+    }
+
+    fn interrupt(&mut self, process: u32) -> bool {
+        let (handle, id) = (
+            self.runtime.handle().clone(),
+            self.with_node(process, |_, id| id),
+        );
+        // Otherwise madsim could drop paused tasks while it holds its own locks.
+        handle.resume(id);
+        handle.send_ctrl_c(id);
+        !handle.is_exit(id)
     }
 
     fn has_traffic(&self) -> bool {

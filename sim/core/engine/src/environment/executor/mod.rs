@@ -62,6 +62,12 @@ pub(crate) trait Executor {
         None
     }
 
+    /// Returns the runtime's `SystemTime` at the start of the run, in microseconds since the Unix
+    /// epoch, or `None` if it does not simulate that clock.
+    fn start_date_us(&self) -> Option<u64> {
+        None
+    }
+
     /// Advances the executor's own clock, if it has one, toward `limit`.
     ///
     /// Stops early if a timer wakes a task or creates work for the simulator, and returns the time
@@ -100,6 +106,13 @@ pub(crate) trait Nodes {
 
     /// Blocks or opens the path from one process to another.
     fn set_blocked(&mut self, from: u32, to: u32, is_blocked: bool);
+
+    /// Delays each message between any processes by a time in this range of microseconds. `None`
+    /// ends the delay.
+    fn set_delay(&mut self, extra_us: Option<(u64, u64)>);
+
+    /// Sends the signal to stop, and returns whether the process handles it. If not, it is killed.
+    fn interrupt(&mut self, process: u32) -> bool;
 
     /// Whether the test's code has sent a message.
     fn has_traffic(&self) -> bool;

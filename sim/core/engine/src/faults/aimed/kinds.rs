@@ -237,7 +237,7 @@ pub const AIMED_KINDS: &[AimedKind] = kinds! {
     "partition"         [6, 0, 0, 0, 0, 3]   Connection Links    Timeout    Peers;
     "one-way"           [2, 0, 0, 0, 0, 0]   Connection Links    Timeout    Peers;
     "reset"             [2, 0, 0, 0, 0, 0]   Connection Links    Instant    Peers Kernel;
-    "slow-link"         [3, 0, 0, 0, 0, 0]   Connection Links    Background Peers Kernel;
+    "slow-link"         [3, 0, 0, 0, 0, 0]   Connection Links    Background Peers;
     "datagram-loss"     [4, 0, 0, 0, 0, 0]   Connection Host     Background Datagrams;
     "slow-disk"         [2, 0, 0, 0, 0, 0]   Connection Host     Background Machine Syncs;
     "fsync-error"       [2, 0, 0, 0, 2, 0]   Process    Host     Instant    Machine Syncs Restarts;

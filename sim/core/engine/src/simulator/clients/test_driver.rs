@@ -247,6 +247,17 @@ impl ClientContext<'_> {
         (self.control).halt_at_panic(diagnosis!(TestPanicked, "{message}").with_error(message));
     }
 
+    /// Returns how far the executor's `SystemTime` is ahead of the servers' clocks, in
+    /// milliseconds. The test sees all dates on that clock. The servers keep theirs, so that the
+    /// trace is the same on every executor.
+    pub(in crate::simulator::clients) fn date_shift_ms(&self) -> i64 {
+        let (own_us, servers_us) = (
+            self.clients.executor.start_date_us(),
+            self.servers.clock_start_us(self.plan),
+        );
+        own_us.map_or(0, |us| us.saturating_sub(servers_us) / 1_000) as i64
+    }
+
     /// Creates a client for the test's body, or for the process with this index.
     pub(super) fn new_test_client(&mut self, owner: Option<usize>) -> usize {
         let client = self.new_client();
@@ -256,8 +267,10 @@ impl ClientContext<'_> {
         let tracks_places = self.clients.test_driver().mode.tracks_places;
         let mut wall_clock = WallClock::default();
         wall_clock.jump(self.servers.clock_start_us(self.plan) as i64);
+        let date_shift_ms = self.date_shift_ms();
         let process = &mut self.clients.processes[client];
         process.port.set_now(self.now);
+        process.port.shift_dates(date_shift_ms);
         process.port.set_wall_clock(wall_clock);
         if tracks_places {
             process.port.track_places();

@@ -19,9 +19,10 @@ use crate::environment::network::Termination;
 use crate::simulator::clients::Clients;
 use crate::simulator::control::Control;
 use crate::simulator::{ClientContext, Simulator};
-use crate::spec::{Unsynced, process_address};
+use crate::spec::{STOP_TIMEOUT_US, Unsynced, process_address};
 use nodes::{BlockedPath, NodeFaults};
 use sites::Aiming;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use zabsim_client::WallClock;
 use zabsim_types::run::Topic;
@@ -42,6 +43,8 @@ pub(super) struct TestProcesses {
     aiming: Aiming,
     /// The paths between processes that faults have blocked.
     blocked: Vec<BlockedPath>,
+    /// The range of each active delay between processes in microseconds, by its injection.
+    delays: BTreeMap<u32, (u64, u64)>,
     is_polling: bool,
     /// Whether a fault is firing in the middle of a client's step, so that no task may run.
     is_at_site: bool,
@@ -55,6 +58,8 @@ struct TestProcess {
     is_paused: bool,
     /// Whether the process has ended permanently.
     has_finished: bool,
+    /// The time at which it is killed, while it handles the signal to stop.
+    stop_by: Option<Time>,
     /// The earliest time of the next start.
     restart_at: Time,
     /// The open claims of the current start, each with its client.
@@ -122,6 +127,28 @@ impl Clients {
         self.has_runnable_tasks = true;
     }
 
+    /// Asks a running process to stop. Returns whether it handles that, as with madsim's `ctrl_c`.
+    fn interrupt(&mut self, now: Time, queue: &mut Queue, index: usize) -> bool {
+        let is_handled = self.is_process_running(index)
+            && !self.process(index).is_paused
+            && (self.executor.nodes())
+                .is_some_and(|nodes| nodes.interrupt(executor_process(index)));
+        if is_handled {
+            let stop_by = *self
+                .process(index)
+                .stop_by
+                .get_or_insert(now.plus(STOP_TIMEOUT_US));
+            queue.push(
+                stop_by,
+                Event::UpdateProcess {
+                    index: index as u32,
+                },
+            );
+            self.has_runnable_tasks = true;
+        }
+        is_handled
+    }
+
     /// Applies a fault, or its end, to the wall clock of a process.
     fn order_wall_clock(&mut self, now: Time, index: usize, order: HostOrder) {
         let process = &mut self.test_processes.all[index];
@@ -179,6 +206,7 @@ impl Simulator {
             clients: Vec::new(),
             is_paused: false,
             has_finished: false,
+            stop_by: None,
             restart_at: Time::ZERO,
             claims: Vec::new(),
             errors: Vec::new(),
@@ -206,6 +234,8 @@ impl Simulator {
             }
             HostOrder::Crash(Unsynced::Kept) => self.crash_process(index, Termination::Flushed),
             HostOrder::Crash(_) => self.crash_process(index, Termination::Machine),
+            HostOrder::Restart { .. }
+                if self.clients.interrupt(self.now, &mut self.queue, index) => {}
             HostOrder::Restart { .. } => self.exit_process(index),
             _ => self.clients.order_wall_clock(self.now, index, order),
         }
@@ -224,6 +254,9 @@ impl Simulator {
 
     /// Starts, pauses or resumes a process, as the active faults require.
     pub(in crate::simulator) fn update_process(&mut self, index: usize) {
+        if (self.clients.process(index).stop_by).is_some_and(|at| at <= self.now) {
+            self.crash_process(index, Termination::Process);
+        }
         let program = &self.clients.programs()[index];
         let (name, must_pause) = (program.name().clone(), program.faults.pause_count > 0);
         if !program.is_up() || self.now < self.clients.test_processes.all[index].restart_at {
@@ -299,6 +332,7 @@ impl Simulator {
         let name = self.clients.programs()[index].name().clone();
         self.client_context().end_claims_of(&Claimant::Named(name));
         self.clients.process(index).is_paused = false;
+        self.clients.process(index).stop_by = None;
         self.clients.process(index).claims.clear();
         for client in std::mem::take(&mut self.clients.process(index).clients) {
             while self.clients[client].pause_count > 0 {
@@ -342,6 +376,15 @@ impl Simulator {
             };
             let name = self.clients.programs()[index].name().clone();
             match end {
+                ProcessEnd::Returned if self.clients.process(index).stop_by.is_some() => {
+                    self.exit_process(index);
+                    self.queue.push(
+                        self.now,
+                        Event::UpdateProcess {
+                            index: index as u32,
+                        },
+                    );
+                }
                 ProcessEnd::Returned => {
                     self.recorder
                         .log_text(self.now, Topic::Process, name, "returns".into());

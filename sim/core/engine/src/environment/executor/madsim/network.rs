@@ -10,6 +10,7 @@ use madsim::task::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::ops::Range;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Waker};
@@ -71,6 +72,8 @@ pub(super) struct Network {
     blocked: BTreeSet<(NodeId, NodeId)>,
     /// The number of nodes that others have replaced.
     replaced_count: u32,
+    /// The latency that applies again after the active delay, or `None` without one.
+    usual_latency: Option<Range<Duration>>,
 }
 
 impl Network {
@@ -85,6 +88,7 @@ impl Network {
             probe_messages: 0,
             blocked: BTreeSet::new(),
             replaced_count: 0,
+            usual_latency: None,
         }
     }
 
@@ -197,6 +201,20 @@ impl Network {
             self.blocked.remove(&(from, to));
             self.net.unclog_link(from, to);
         }
+    }
+
+    /// Implements [`Nodes::set_delay`](crate::environment::executor::Nodes::set_delay).
+    pub(super) fn set_delay(&mut self, extra_us: Option<(u64, u64)>) {
+        self.net.update_config(|config| {
+            let usual = self
+                .usual_latency
+                .take()
+                .unwrap_or(config.send_latency.clone());
+            let (min_us, max_us) = extra_us.unwrap_or_default();
+            config.send_latency = usual.start + Duration::from_micros(min_us)
+                ..usual.end + Duration::from_micros(max_us);
+            self.usual_latency = extra_us.map(|_| usual);
+        });
     }
 
     /// Whether any message has been sent, apart from those of the probes.

@@ -5,9 +5,9 @@ use super::External;
 use crate::environment::external::{ConnectionId, ExternalOutput, ExternalSettings};
 use crate::environment::protocol::SaslRelay;
 use crate::faults::aimed::Site;
-use crate::simulator::Simulator;
 use crate::simulator::clients::Clients;
 use crate::simulator::clients::test_requests::Mailbox;
+use crate::simulator::{ClientContext, Simulator};
 use zabsim_types::{ClientFrame, Op, OpResult, ProgramId, ServerFrame, ServerId};
 
 /// The built-in servers get no SASL tokens.
@@ -28,6 +28,10 @@ impl SaslRelay for NoSasl {
 }
 
 impl Clients {
+    fn client_of_connection(&mut self, id: ConnectionId) -> Option<usize> {
+        Some(self.external_mut().connections.get(&id)?.client)
+    }
+
     /// Whether the external connections are a test's raw ones.
     pub(super) fn are_raw(&self) -> bool {
         self.external
@@ -44,6 +48,23 @@ impl Clients {
         if let Some(mailbox) = self.external_mut().mailboxes.get(&id) {
             mailbox.put(output);
             self.has_runnable_tasks = true;
+        }
+    }
+}
+
+impl ClientContext<'_> {
+    fn observe_raw_handshake(&mut self, client: usize, timeout_ms: u32) {
+        let process = &self.clients[client];
+        let is_first = process
+            .external
+            .as_ref()
+            .is_some_and(|external| external.connections == 1);
+        match process.test_process {
+            Some(index) => self
+                .clients
+                .observe_handshake(self.faults, index, timeout_ms),
+            None if is_first => self.faults.add_test_client(client as u32 + 1),
+            None => {}
         }
     }
 }
@@ -95,13 +116,20 @@ impl Simulator {
     }
 
     /// Passes a server's frame to the client's end of the connection `id`.
-    pub(super) fn deliver_frame(&mut self, id: ConnectionId, frame: ServerFrame) {
-        let site = match &frame {
+    pub(super) fn deliver_frame(&mut self, id: ConnectionId, mut frame: ServerFrame) {
+        let site = match &mut frame {
             _ if !self.clients.are_raw() => None,
             ServerFrame::Event { event, .. } => Some(Site::of_notification(&event.path)),
+            ServerFrame::Reply {
+                result: Ok(reply), ..
+            } => {
+                reply.shift_times(self.client_context().date_shift_ms());
+                None
+            }
             ServerFrame::Connected(reply) if reply.timeout_ms > 0 => {
-                if let Some(client) = self.client_of_connection(id) {
-                    self.observe_raw_handshake(client, reply.timeout_ms);
+                if let Some(client) = self.clients.client_of_connection(id) {
+                    self.client_context()
+                        .observe_raw_handshake(client, reply.timeout_ms);
                 }
                 None
             }
@@ -113,25 +141,6 @@ impl Simulator {
         });
     }
 
-    fn observe_raw_handshake(&mut self, client: usize, timeout_ms: u32) {
-        let process = &self.clients[client];
-        let is_first = process
-            .external
-            .as_ref()
-            .is_some_and(|external| external.connections == 1);
-        match process.test_process {
-            Some(index) => self
-                .clients
-                .observe_handshake(&self.faults, index, timeout_ms),
-            None if is_first => self.faults.add_test_client(client as u32 + 1),
-            None => {}
-        }
-    }
-
-    fn client_of_connection(&mut self, id: ConnectionId) -> Option<usize> {
-        Some(self.clients.external_mut().connections.get(&id)?.client)
-    }
-
     /// Calls `perform`. If a process owns the connection, fires the faults around `site`.
     fn at_raw_site(
         &mut self,
@@ -139,7 +148,9 @@ impl Simulator {
         site: Option<Site>,
         perform: impl FnOnce(&mut Simulator),
     ) {
-        let client = site.as_ref().and_then(|_| self.client_of_connection(id));
+        let client = site
+            .as_ref()
+            .and_then(|_| self.clients.client_of_connection(id));
         match client.filter(|client| self.clients[*client].test_process.is_some()) {
             Some(client) => self.at_process_site(client, site, perform),
             None => perform(self),

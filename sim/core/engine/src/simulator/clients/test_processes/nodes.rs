@@ -2,7 +2,7 @@
 //! madsim node. A fault that the test injects through madsim becomes an ordinary fault of the run.
 
 use crate::environment::executor::NodeStatus;
-use crate::environment::host_event::NetworkOrder;
+use crate::environment::host_event::{Impairment, NetworkOrder};
 use crate::environment::network::Termination;
 use crate::simulator::Simulator;
 use crate::simulator::clients::Clients;
@@ -57,13 +57,32 @@ impl Clients {
         }
     }
 
-    /// Applies the start or the end of a partition to the paths between processes. madsim cannot
-    /// delay or reset a single path.
+    /// Applies the start or the end of a delay between processes. madsim has one latency for all
+    /// paths, so the longest delay applies to each.
+    fn delay_nodes(&mut self, servers: usize, order: &NetworkOrder<'_>) {
+        let delays = &mut self.test_processes.delays;
+        let has_changed = match *order {
+            NetworkOrder::Impair {
+                injection,
+                path: (from, to),
+                impairment: Impairment::Delay(extra_us),
+            } if from.min(to) >= servers => delays.insert(injection, extra_us).is_none(),
+            NetworkOrder::Restore { injection } => delays.remove(&injection).is_some(),
+            _ => false,
+        };
+        if let Some(nodes) = self.executor.nodes().filter(|_| has_changed) {
+            nodes.set_delay(delays.values().max().copied());
+        }
+    }
+
+    /// Applies the start or the end of a partition or a delay to the paths between processes.
+    /// madsim cannot reset a connection.
     pub(in crate::simulator) fn order_nodes(
         &mut self,
         servers: &Servers,
         order: &NetworkOrder<'_>,
     ) {
+        self.delay_nodes(servers.len(), order);
         let (servers, blocked) = (servers.len(), &mut self.test_processes.blocked);
         let changed = match *order {
             NetworkOrder::Impair {
