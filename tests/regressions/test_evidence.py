@@ -218,3 +218,19 @@ def test_a_scripted_fault_without_an_effect_is_undecided(project):
     project.scenario(program, servers=1, fault=[idle, fault({"crash": "app"}, 3, 1), EXPIRE_ALL])
     assert "had no effect" in project.zabsim("run", "app.toml", "--seeds", "1..2", code=6)
     project.zabsim("run", "app.toml", "--seed", "1")
+
+
+@pytest.mark.parametrize(("forgets", "code"), [(False, 0), (True, 1)])
+def test_healthy_partitions_do_not_hide_a_stuck_one(project, forgets, code):
+    text = f"""
+        sessions = []
+        def step(zk, second):
+            if zk not in sessions:
+                sessions.append(zk)
+            path = f'/offset-{{second % 4}}'
+            if not ({forgets} and len(sessions) > 1 and second % 4 == 0):
+                create(zk, path, 0)
+                zk.call(SET, path, 0, -1)
+        run(step)"""
+    report = run(project, app(text, copies=1), faults=[EXPIRE_ALL], code=code)
+    assert not code or "was no longer updated" in report["violation"]["message"]

@@ -20,6 +20,9 @@ pub(crate) const CLAIM: &str = "claim ";
 pub(crate) const READ: &str = "read ";
 pub(crate) const ANY_REQUEST: &str = "any request of ";
 
+/// The first words of the subject that counts the numbered nodes that are updated periodically.
+pub(crate) const EACH_NODE: &str = "setData each ";
+
 /// The check that reports a [`Blocker`].
 const CONTROL_RUN: &str = "control-run";
 
@@ -234,6 +237,9 @@ pub fn evidence(property: &InferredProperty) -> String {
         (Signal::Watch, 1) => format!("{subject} has a watcher"),
         (Signal::Watch, _) => format!("{subject} has {count} watchers"),
         (Signal::Port, _) => format!("{hosts} listen{s} on port {subject}"),
+        (Signal::Requests, _) if let Some(nodes) = subject.strip_prefix(EACH_NODE) => {
+            format!("{count} nodes {nodes} are each updated")
+        }
         (Signal::Requests, 1) => format!("a host {}", request(property, "s")),
         (Signal::Requests, _) if counts_claims(property) => {
             format!("hosts {} with {count} names", request(property, ""))
@@ -285,6 +291,9 @@ fn absence(property: &InferredProperty) -> String {
         (Signal::Session, _) => format!("a copy of {subject} did not reconnect to ZooKeeper"),
         (Signal::Watch, _) => format!("a watch on {subject} was not set again"),
         (Signal::Port, _) => format!("{hosts} listened on port {subject}"),
+        (Signal::Requests, _) if let Some(nodes) = subject.strip_prefix(EACH_NODE) => {
+            format!("one of the nodes {nodes} was no longer updated")
+        }
         (Signal::Requests, 2..) if counts_claims(property) => {
             format!(
                 "one of the names of {} was not claimed",

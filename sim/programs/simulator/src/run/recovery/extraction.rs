@@ -6,7 +6,7 @@
 use super::observation::{Connections, Observation, owned_nodes};
 use super::subjects::{Subjects, directory};
 use super::watches;
-use crate::evaluation::checks::recovery::{CLAIM, READ};
+use crate::evaluation::checks::recovery::{CLAIM, EACH_NODE, READ};
 use crate::evaluation::index::Index;
 use crate::evaluation::index::activity::{Activity, Call, path_shape};
 use crate::hosts::Hosts;
@@ -224,11 +224,27 @@ impl Observation {
                 continue;
             };
             self.add_attempt(&subject, host, at, has_missed);
+            let is_update = matches!(op, Op::SetData { .. });
+            // Each node that belongs to its writer has a heartbeat of its own.
+            let is_own = || {
+                path.ends_with(&format!("/{}", self.hosts[host].name))
+                    || (activity.latest_node(path)).is_some_and(|node| node.owner.is_some())
+            };
+            let is_heartbeat = is_update && is_own();
+            // With a second number, the path may name a worker that can hand over its work.
+            if is_update
+                && !is_heartbeat
+                && shape.matches('*').count() == 1
+                && (has_succeeded || self.has_lost_nodes)
+            {
+                let member = self.member(path.to_string());
+                self.add(
+                    (Signal::Requests, format!("{EACH_NODE}{shape}")),
+                    (member, host),
+                    now,
+                );
+            }
             if has_succeeded {
-                // Each node that belongs to its writer has a heartbeat of its own.
-                let is_own = path.ends_with(&format!("/{}", self.hosts[host].name))
-                    || (activity.latest_node(path)).is_some_and(|node| node.owner.is_some());
-                let is_heartbeat = is_own && matches!(op, Op::SetData { .. });
                 let member = self.member(if is_heartbeat {
                     path.to_string()
                 } else {

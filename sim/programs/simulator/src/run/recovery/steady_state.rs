@@ -8,7 +8,7 @@ use super::observation::Observation;
 use super::series::{Period, Series, covered_us};
 use super::threads::ThreadGroup;
 use crate::evaluation::behavior::departures::Habits;
-use crate::evaluation::checks::recovery::{ANY_REQUEST, READ};
+use crate::evaluation::checks::recovery::{ANY_REQUEST, EACH_NODE, READ};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
@@ -77,7 +77,18 @@ pub(super) fn infer(seen: &Observation, is_long: bool) -> Vec<InferredProperty> 
     let signals = properties.chunk_by(|one, other| one.signal == other.signal);
     let mut kept = Vec::from_iter(signals.flat_map(|it| it.iter().take(PROPERTIES_MAX)));
     // This order does not depend on timing, so one bug keeps its fingerprint.
-    kept.sort_by_key(|it| (it.signal, it.subject.starts_with(ANY_REQUEST), &it.subject));
+    kept.sort_by_key(
+        |InferredProperty {
+             signal, subject, ..
+         }| {
+            (
+                signal,
+                subject.starts_with(EACH_NODE),
+                subject.starts_with(ANY_REQUEST),
+                subject,
+            )
+        },
+    );
     kept.into_iter().cloned().collect()
 }
 
@@ -128,7 +139,14 @@ fn property_until(
     let programs = BTreeSet::from_iter(hosts.iter().map(|host| seen.hosts[*host].program.clone()));
     let programs = Vec::from_iter(programs);
     let (copies, mut shares) = (seen.copies_of(&programs).count() as u32, Vec::new());
-    if matches!(signal, Signal::Requests | Signal::Output) && level.count < copies {
+    if is_event && subject.starts_with(EACH_NODE) {
+        // Fewer nodes may each belong to a copy, which can become idle.
+        if level.count <= copies {
+            return None;
+        }
+        // Random keys have uneven gaps, and each suspicion costs a continuation.
+        level.spread_us *= 2;
+    } else if matches!(signal, Signal::Requests | Signal::Output) && level.count < copies {
         let series = series.by_host();
         let share = |host: usize| {
             let events = series.sightings.iter().filter(|event| event.host == host);
