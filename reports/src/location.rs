@@ -59,12 +59,21 @@ pub fn describe_bug(behavior: Option<&Behavior>, location: Option<&Location>) ->
                 .map(|remedy| format!("Remedy     {remedy}")),
         );
     }
-    lines.extend(location.map(|location| format!("Where      {}", location.step)));
-    for (index, stack) in location
-        .iter()
-        .flat_map(|location| &location.stacks)
-        .enumerate()
-    {
+    let interrupted = location.and_then(|location| location.interrupted.as_deref());
+    for (label, location) in [("Where", location), ("Before", interrupted)] {
+        lines.extend(
+            location
+                .into_iter()
+                .flat_map(|location| code_lines(label, location)),
+        );
+    }
+    String::from_iter(lines.iter().map(|line| visible(line) + "\n"))
+}
+
+/// Returns the step of `location` after `label`, and its stacks with their source lines.
+fn code_lines(label: &str, location: &Location) -> Vec<String> {
+    let mut lines = vec![format!("{label:<11}{}", location.step)];
+    for (index, stack) in location.stacks.iter().enumerate() {
         lines.extend((index > 0).then(|| "  and in another thread".into()));
         for (frame, is_location) in frames(stack) {
             lines.push(format!("    in {frame}"));
@@ -83,7 +92,7 @@ pub fn describe_bug(behavior: Option<&Behavior>, location: Option<&Location>) ->
             }));
         }
     }
-    String::from_iter(lines.iter().map(|line| visible(line) + "\n"))
+    lines
 }
 
 /// Renders the source around the location of each stack, and the stack next to it.
@@ -108,6 +117,7 @@ pub(crate) fn code_section(location: &Location) -> Html {
                 }
             }
         } } }
+        @if let Some(interrupted) = &location.interrupted { (code_section(interrupted)) }
     }
 }
 
@@ -163,6 +173,7 @@ mod tests {
                 error: None,
                 frames,
             }],
+            interrupted: None,
         };
         (Behavior::new("app kept it".into()), location)
     }

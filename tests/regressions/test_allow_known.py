@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from images import KILL, fault, job, without_image
+from images import KILL, PYTHON, fault, job, without_image
 
 LEADER = {"what": "leader", "from": "^elected"}
 BROKEN = "echo 'Error: no such library' >&2; exit 1"
@@ -111,3 +111,50 @@ def test_the_last_of_many_failures_is_not_hidden(project, program, lines):
     project.write("lines", "\n".join([*lines[:-1], ""]))
     text = nights(project, 1, 1, between=lambda: project.write("lines", "\n".join([*lines, ""])))
     assert "New since the earlier campaigns" in text
+
+
+TWO_CALLERS = """
+import os, sys, time
+def logged(function):
+    def wrapper(*arguments):
+        return function(*arguments)
+    return wrapper
+@logged
+def need(key):
+    return {}[key]
+def register():
+    need("id")
+def commit():
+    need("id")
+print("started", flush=True)
+time.sleep(int(sys.argv[1]))
+if sys.argv[1] == "1":
+    register()
+if os.path.exists(sys.argv[0] + ".edited"):
+    commit()
+time.sleep(999)
+"""
+
+
+def test_a_known_bug_hides_no_later_one_with_its_symptom(project):
+    run = [str(PYTHON), str(project.write("app.py", TWO_CALLERS)), "{host.index}"]
+    project.scenario({"name": "app", "run": run, "copies": 2, "expect": [{"prints": "started"}]})
+    text = nights(project, 5, 5, between=lambda: project.write("app.py.edited", ""))
+    assert "called from `wrapper` in `register`" in text
+    summary = json.loads((project.directory / "new/summary.json").read_text())
+    assert "called from `wrapper` in `commit`" in str(summary["other_behaviors"])
+
+
+def test_the_bound_of_a_loss_covers_every_burst_of_a_run(project):
+    script = """
+        test -e data/second && sleep 999
+        test -e data/first && { touch data/second; echo stored 5000; sleep 999; }
+        touch data/first; echo stored 1; sleep 2; seq -f 'stored %g' 1000 1200; sleep 999"""
+    items = {"submitted": r"stored (?<item>\d+)", "processed": r"found (?<item>\d+)",
+             "processed_by": "audit"}
+    audit = shell("echo found 1", name="audit", kind="check")
+    faults = [fault(KILL, at=2.5, lasts=1), fault(KILL, at=20, lasts=1)]
+    store = shell(script, volumes=["data"], expect=[items], environment={"PATH": "/usr/bin"})
+    project.scenario(store, audit, fault=faults, duration="30s")
+    project.zabsim("run", "app.toml", "--out", "saved", code=1)
+    assert 'at_most = "20s"' in project.zabsim("explain", "saved")

@@ -136,3 +136,28 @@ def test_an_exception_without_a_message_leaves_the_stack_of_the_line(project, te
         log(Odd()), time.sleep(99)"""
     program = from_file(project, source, copies=1, expect=[{"never_prints": "FATAL"}])
     assert marked_line(bug(project, program)[1]) == "print('FATAL', flush=True)"
+
+
+CHECKPOINTS = """
+import json, os, time
+def save(state):
+    with open("state.json", "w") as file:
+        json.dump(state, file)
+def log():
+    with open("steps.log", "w") as file:
+        file.write("step")
+def load():
+    return json.load(open("state.json")) if os.path.exists("state.json") else 0
+state = load()
+while True:
+    log(), save(state), time.sleep(1)
+"""
+
+
+def test_an_exception_also_shows_the_code_that_a_fault_interrupted(project):
+    program = {"name": "app", "run": [sys.executable, str(project.write("app.py", CHECKPOINTS))]}
+    crash = {"when": {"site": "truncate state.json", "nth": 2}, "for": "1s",
+             "do": {"crash": "sender", "unsynced": "kept"}}
+    text, explanation = bug(project, program, code=5, servers=0, fault=[crash])
+    assert "in `load`" in text
+    assert re.search(r"Before +a fault interrupted app .*\n +in `save` ", explanation)

@@ -112,3 +112,12 @@ def test_a_spinning_goroutine_is_reported_with_its_callers(project):
 def test_polling_and_long_computations_pass(project, body, keys):
     write_scenario(project, body, **keys)
     project.run_file("app.toml")
+
+
+def test_the_title_of_a_native_spin_has_its_line(project):
+    source = project.write("spin.c", """#include <unistd.h>
+        void read_updates(int fd) { char byte; while (read(fd, &byte, 1) >= 0) {} }
+        int main(void) { int ends[2]; pipe(ends); close(ends[1]); read_updates(ends[0]); }""")
+    subprocess.run(["cc", "-g", "-o", "app", source], cwd=project.directory, check=True)
+    project.scenario({"name": "app", "run": ["{here}/app"]})
+    assert "in `read_updates` (spin.c:2)" in project.zabsim("run", "app.toml", code=3)

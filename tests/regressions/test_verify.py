@@ -63,3 +63,17 @@ def test_no_fault_is_aimed_if_the_failure_names_no_program(project):
     project.zabsim("run", "app.toml", "--out", "saved", code=1)
     project.write("app.py", f"PATH, STEPS_DOWN = '/new', True{WORKER}")
     assert "aimed at the new code" not in project.zabsim("verify", "saved", "--runs", "1", code=6)
+
+
+def test_a_bug_that_only_follows_another_counts_as_rare(project):
+    def exits(name, delay):
+        script = f"echo up; sleep {delay}; test -e {{here}}/{name} && exit {delay}; sleep 99"
+        return {"name": name, "run": ["sh", "-c", script], "expect": [{"prints": "up"}]}
+
+    marks = [project.write(name, "") for name in ("one", "two")]
+    project.scenario(exits("one", 2), exits("two", 3))
+    project.zabsim("campaign", "app.toml", "--seeds", "1..3", "--no-shrink", "--out", "c", code=5)
+    for mark in marks:
+        mark.unlink()
+    output = project.zabsim("verify", "c", "--runs", "1")
+    assert "failed 3 of 3 runs" in output and "failed 1 of 3 runs" in output

@@ -3,6 +3,7 @@
 //! An exception or a blocked thread brings its own stack. For a request, a line or a holder, the run
 //! is executed again up to that step, so that no other run pays for stacks.
 
+mod faults;
 mod lines;
 mod requests;
 
@@ -13,11 +14,11 @@ use std::path::Path;
 use std::sync::mpsc;
 use zabsim_driver::outputs::{self, Kind};
 use zabsim_format::format::Scenario;
-use zabsim_simulator::debugger::{Debugger, Hold, StoppedRun};
+use zabsim_simulator::debugger::{Debugger, HeldStep, Hold, StoppedRun};
 use zabsim_simulator::recovery::Basis;
 use zabsim_simulator::{
-    ExternalInput, HostEvent, HostView, Printed, ProgramEvent, ProgramSpec, RecordedInputs,
-    RunContext, parse_seed, read_stacks,
+    CopyEvent, ExternalInput, HostEvent, HostView, Printed, ProgramEvent, ProgramSpec,
+    RecordedInputs, RunContext, parse_seed, read_stacks,
 };
 use zabsim_store::read_bounded;
 use zabsim_types::behavior::{Location, Site, Step};
@@ -71,21 +72,39 @@ fn locate(finished: &Finished, dir: &Path) -> Option<Location> {
         scenario_dir: scenario_file.and_then(Path::parent),
     };
     sources.add_to(&mut stacks, &finished.redaction);
-    Some(Location { step, stacks })
+    let place = |stacks: &[Stack]| Some(stacks.first()?.location()?.name());
+    let interrupted =
+        faults::interrupted(finished, site).filter(|other| place(&other.stacks) != place(&stacks));
+    let interrupted = interrupted.map(|mut other| {
+        sources.add_to(&mut other.stacks, &finished.redaction);
+        Box::new(other)
+    });
+    Some(Location {
+        step,
+        stacks,
+        interrupted,
+    })
+}
+
+/// Iterates over the events of the host of `site` up to its time, the latest first.
+fn events_before<'a>(finished: &'a Finished, site: &Site) -> impl Iterator<Item = CopyEvent<'a>> {
+    let programs = finished.generated.programs.iter();
+    let copy = programs
+        .flat_map(ProgramSpec::names)
+        .position(|name| name == site.host);
+    let (events, at) = (
+        finished.inputs.iter().flat_map(RecordedInputs::events),
+        site.at,
+    );
+    events
+        .filter(move |recorded| Some(recorded.copy) == copy && recorded.at <= at)
+        .rev()
 }
 
 /// Whether the host of `site` ran with its `upgrade` settings at that time.
 fn is_upgraded(finished: &Finished, site: &Site) -> bool {
-    let mut names = finished
-        .generated
-        .programs
-        .iter()
-        .flat_map(ProgramSpec::names);
-    let copy = names.position(|name| name == site.host);
-    let events = finished.inputs.iter().flat_map(RecordedInputs::events);
-    let mut own = events.filter(|recorded| Some(recorded.copy) == copy && recorded.at <= site.at);
-    let latest =
-        own.rfind(|recorded| matches!(recorded.event, ProgramEvent::Host(HostEvent::Upgraded(_))));
+    let latest = events_before(finished, site)
+        .find(|recorded| matches!(recorded.event, ProgramEvent::Host(HostEvent::Upgraded(_))));
     latest.is_some_and(|recorded| *recorded.event == HostEvent::Upgraded(true).into())
 }
 
@@ -95,15 +114,9 @@ fn stacks_at<'a>(
     finished: &Finished,
     site: &'a Site,
 ) -> Result<(&'a Site, Vec<Stack>), &'static str> {
-    let dump = |held: Option<(u32, bool)>| {
-        let hold = held.map(|(earlier, is_request)| Hold {
-            host: site.host.clone(),
-            at: site.at,
-            earlier,
-            is_request,
-        });
-        let dump =
-            dump_at(finished, site, hold).ok_or("the run differed when it was executed again")?;
+    let dump = |held: Option<HeldStep>| {
+        let dump = dump_at(finished, &site.host, site.at, held)
+            .ok_or("the run differed when it was executed again")?;
         let has_code = (dump.threads.iter()).any(|thread| thread.stack.location().is_some());
         has_code
             .then_some(dump)
@@ -111,13 +124,13 @@ fn stacks_at<'a>(
     };
     let stacks = match &site.step {
         Step::Line { text, earlier } => {
-            lines::stacks(text, &dump(Some((*earlier, false)))?.threads)
+            lines::stacks(text, &dump(Some(HeldStep::Line(*earlier)))?.threads)
                 .ok_or("no thread of the program was writing that line")?
         }
         Step::Request { operation, path } => {
             let request = requests::Request::find(finished, site.at, operation, path);
             let request = request.ok_or("the run has no recorded requests")?;
-            let stack = request.stack(&dump(Some((request.earlier(), true)))?);
+            let stack = request.stack(&dump(Some(HeldStep::Request(request.earlier())))?);
             vec![stack.ok_or("the request was asynchronous, or overlapped a similar one")?]
         }
         Step::Holding(claim) => {
@@ -158,14 +171,19 @@ fn outline(inputs: &[(Time, ExternalInput)], until: Time) -> Vec<Time> {
     times.take_while(|at| *at < until).collect()
 }
 
-/// Executes a run again up to `site`, where `hold` stops a thread. Returns `None` if the execution
-/// differs from the run.
-fn dump_at(finished: &Finished, site: &Site, hold: Option<Hold>) -> Option<Dump> {
+/// Executes a run again up to the time `at`, when `held` stops a thread of `host`. Returns `None`
+/// if the execution differs from the run.
+fn dump_at(finished: &Finished, host: &str, at: Time, held: Option<HeldStep>) -> Option<Dump> {
     let (report, inputs) = (&finished.report, finished.inputs.as_ref()?);
     let scenario = Scenario::parse_saved(&report.scenario, &report.scenario_toml).ok()?;
     // A held thread omits its later inputs.
-    let (at, expected) = (site.at, outline(&inputs.inputs, site.at));
-    let ((sender, receiver), host) = (mpsc::channel(), site.host.clone());
+    let expected = outline(&inputs.inputs, at);
+    let hold = held.map(|step| Hold {
+        host: host.into(),
+        at,
+        step,
+    });
+    let ((sender, receiver), host) = (mpsc::channel(), host.to_owned());
     let on_stop = move |run: &mut dyn StoppedRun| {
         if outline(run.inputs(), at) == expected {
             let earlier = run.inputs().partition_point(|(time, _)| *time < at);

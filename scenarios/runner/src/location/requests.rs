@@ -40,7 +40,7 @@ pub(super) struct Request<'a> {
     is_ambiguous: bool,
 }
 
-fn requests(inputs: &[(Time, ExternalInput)], at: Time) -> impl Iterator<Item = &Op> {
+pub(super) fn requests(inputs: &[(Time, ExternalInput)], at: Time) -> impl Iterator<Item = &Op> {
     inputs.iter().filter_map(move |(time, input)| match input {
         ExternalInput::Frame(_, ClientFrame::Request { op, .. }) if *time == at => Some(op),
         _ => None,

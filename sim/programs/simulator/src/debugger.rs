@@ -22,21 +22,30 @@ pub struct Debugger {
 
     /// An additional environment variable for the processes of one host, if any.
     pub variable: Option<HostVariable>,
-    /// The line or request at which a thread stops, if any.
+    /// The step at which a thread stops, if any.
     pub hold: Option<Hold>,
 }
 
-/// A line of a host's output, or a request that ZooKeeper's Java client queues there.
+/// A step of a host at which its thread stops. No fault fires at the host's sites from then on.
 #[derive(Clone, Debug)]
 pub struct Hold {
     /// The hostname.
     pub host: String,
-    /// The time of the line or request.
+    /// The time of the step.
     pub at: Time,
-    /// The number of earlier ones with that time.
-    pub earlier: u32,
-    /// Whether it is a request.
-    pub is_request: bool,
+    /// The step.
+    pub step: HeldStep,
+}
+
+/// Selects one of the steps that a host takes in the same microsecond.
+#[derive(Clone, Debug)]
+pub enum HeldStep {
+    /// The line of output that follows this number of others.
+    Line(u32),
+    /// The request that ZooKeeper's Java client queues after this number of others.
+    Request(u32),
+    /// The first change or sync of a file whose name starts with this text.
+    File(String),
 }
 
 /// An environment variable of one host.

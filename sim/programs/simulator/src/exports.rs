@@ -19,7 +19,7 @@ pub use zabsim_engine::directed::sim::Sim;
 pub use zabsim_engine::directed::task::Task;
 pub use zabsim_engine::environment::executor::{BoxFuture, is_inside_runtime};
 pub use zabsim_engine::environment::external::{
-    ConnectionId, ExternalInput, ExternalOutput, ExternalSettings, Injected, ProgramEnd,
+    ConnectionId, CopyEvent, ExternalInput, ExternalOutput, ExternalSettings, Injected, ProgramEnd,
     ProgramEvent, ProgramOrder, RecordedInputs, ServerView,
 };
 pub use zabsim_engine::environment::host_event::{ClaimChange, HostEvent};
@@ -28,7 +28,7 @@ pub use zabsim_engine::environment::scripted_ops::ScriptedOpWatch;
 pub use zabsim_engine::environment::server_status::ServerStatus;
 pub use zabsim_engine::environment::starting_tree::StartingTree;
 pub use zabsim_engine::environment::{panics, real_time as wall};
-pub use zabsim_engine::faults::aimed::{AIMED_KINDS, check_site};
+pub use zabsim_engine::faults::aimed::{AIMED_KINDS, check_site, file_of_site};
 pub use zabsim_engine::faults::{
     DISK_OPS, FAULT_KINDS, Invalid, MESSAGES, NOTES, PROFILES, Part, PlanEntry, SERVERS_MAX,
     fault_free_start_us, generate_faults, generate_host_faults, generate_program_faults, validate,
@@ -91,8 +91,8 @@ pub fn server_releases(_: &crate::spec::RealServerSettings) -> Vec<Option<Releas
 
 /// Always fails, because real servers require x86-64 Linux with glibc.
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", target_env = "gnu")))]
-pub fn find_servers(_: &crate::spec::RealServerSettings) -> Result<(), Error> {
-    Err("`[server]` requires Linux on x86-64 with glibc".to_string())
+pub fn find_servers(_: &crate::spec::RealServerSettings) -> Result<(), zabsim_types::Error> {
+    Err("`[server]` requires Linux on x86-64 with glibc".into())
 }
 
 /// Does nothing, because runs have directories only on x86-64 Linux with glibc.

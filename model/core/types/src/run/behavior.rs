@@ -179,6 +179,9 @@ pub struct Location {
     pub step: String,
     /// The stacks, with source lines. Empty if none could be captured.
     pub stacks: Vec<Stack>,
+    /// The code that the last fault of the host had interrupted, if it is known and differs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub interrupted: Option<Box<Location>>,
 }
 
 impl Location {

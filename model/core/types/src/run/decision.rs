@@ -61,7 +61,8 @@ pub enum Role {
     Alone,
     /// It is part of the fingerprint of any other joint one, so that a known failure cannot hide it.
     Joint,
-    /// It repeats or follows from an earlier one of its check, and counts only if none remains.
+    /// It repeats or follows from an earlier one of its check, and counts only if none remains, or
+    /// if it shows another bug.
     Repeat,
 }
 
@@ -112,6 +113,11 @@ impl Finding {
         Finding::new(check, class, Time::from_ms(at_ms), diagnosis)
     }
 
+    /// Whether the finding is about the application, and not about the servers or the simulator.
+    pub fn is_applications(&self) -> bool {
+        self.class > Class::Incomplete || self.check.is_applications()
+    }
+
     /// Returns the finding as a report stores it.
     pub fn violation(&self) -> Violation {
         Violation {
@@ -121,22 +127,24 @@ impl Finding {
         }
     }
 
-    /// Removes the proven findings that `accept` covers, and the repeats of the remaining ones.
+    /// Removes the proven findings that `accept` covers. The first remaining one of a check is no
+    /// repeat.
     pub fn filter(
         findings: Vec<Finding>,
         mut accept: impl FnMut(&Finding) -> bool,
     ) -> Vec<Finding> {
         let (mut kept, mut violated) = (Vec::new(), BTreeSet::new());
         for mut finding in findings {
-            if finding.verdict != Verdict::Undecided {
-                let is_repeat = finding.role == Role::Repeat;
-                if is_repeat && violated.contains(&finding.check) || accept(&finding) {
-                    continue;
-                }
-                violated.insert(finding.check.clone());
-                if is_repeat && finding.class == Class::Property {
-                    finding.role = Role::Joint;
-                }
+            let is_proven = finding.verdict != Verdict::Undecided;
+            if is_proven && accept(&finding) {
+                continue;
+            }
+            let is_first = !is_proven || violated.insert(finding.check.clone());
+            if is_first && finding.role == Role::Repeat {
+                finding.role = match is_proven && finding.class == Class::Property {
+                    true => Role::Joint,
+                    false => Role::Alone,
+                };
             }
             kept.push(finding);
         }
@@ -150,8 +158,11 @@ impl Finding {
             let at = (finding.class == Class::Property).then_some(finding.at);
             (finding.class, finding.verdict == Verdict::Undecided, at)
         };
-        let first = findings.iter().min_by_key(rank)?;
-        let better = findings.iter().filter(|finding| finding.explains(first));
+        let findings = findings
+            .iter()
+            .filter(|finding| finding.role != Role::Repeat);
+        let first = findings.clone().min_by_key(rank)?;
+        let better = findings.filter(|finding| finding.explains(first));
         better.min_by_key(rank).or(Some(first))
     }
 
@@ -217,12 +228,25 @@ impl RunReport {
     /// Returns the run's violation, followed by the application's other failures. The list can have
     /// duplicates. A report that was read from a file has only its violation.
     pub fn failures(&self) -> Vec<Finding> {
-        let others = self
-            .findings
-            .iter()
-            .filter(|finding| finding.class > Class::Incomplete || finding.check.is_applications());
+        let others = (self.findings.iter())
+            .filter(|finding| finding.role != Role::Repeat && finding.is_applications());
         let first = self.cause().and(self.reported());
         first.into_iter().chain(others.cloned()).collect()
+    }
+
+    /// Returns the findings of all checks. A report that was read from a file has none.
+    pub fn findings(&self) -> &[Finding] {
+        &self.findings
+    }
+
+    /// Makes the finding with this index a failure of its own, even if it is a repeat. With a
+    /// `bug`, it also gets a symptom of its own.
+    pub fn set_apart(&mut self, index: usize, bug: Option<String>) {
+        let finding = &mut self.findings[index];
+        (finding.diagnosis.cause.fields).extend(bug.map(|id| ("bug".into(), id)));
+        if finding.role == Role::Repeat {
+            finding.role = Role::Alone;
+        }
     }
 
     /// Returns the stored violation as a finding that precedes any other, unless that explains it.
@@ -418,7 +442,8 @@ mod tests {
         ];
         for (accepted_ms, expected) in [(0, &[0, 1][..]), (1, &[0, 2]), (2, &[0, 3]), (3, &[0])] {
             let kept = Finding::filter(all.clone(), |found| found.at.as_ms() <= accepted_ms);
-            let times = Vec::from_iter(kept.iter().map(|found| found.at.as_ms()));
+            let counted = kept.iter().filter(|found| found.role != Role::Repeat);
+            let times = Vec::from_iter(counted.map(|found| found.at.as_ms()));
             assert_eq!(times, expected);
         }
     }

@@ -32,6 +32,7 @@ pub(super) fn of(outcome: &RunOutcome) -> Option<Location> {
     Some(Location {
         step,
         stacks: vec![stack],
+        interrupted: None,
     })
 }
 

@@ -98,6 +98,31 @@ pub enum FileEvent {
     /// A read returned wrong data, as `Control::BadRead` had requested.
     Misread { name: Vec<u8> },
 }
+
+impl FileEvent {
+    /// Returns the last component of the path whose change or sync the event completes, if any.
+    pub fn changed_file(&self) -> Option<&[u8]> {
+        match self {
+            FileEvent::Wrote { name: path, .. }
+            | FileEvent::Resized {
+                name: path,
+                is_last: true,
+                ..
+            }
+            | FileEvent::SyncEnded {
+                name: path,
+                has_failed: false,
+                ..
+            }
+            | FileEvent::Renamed { to: path, .. }
+            | FileEvent::Unlinked { path, .. }
+            | FileEvent::Linked { path, .. }
+            | FileEvent::ModeChanged { path, .. } => path.rsplit(|byte| *byte == b'/').next(),
+            _ => None,
+        }
+    }
+}
+
 encode_enum!(FileEvent {
     0 Created { file }
     1 Linked { file path is_directory }

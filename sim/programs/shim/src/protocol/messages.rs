@@ -385,6 +385,14 @@ pub enum Control {
         /// threads of all later requests stop too.
         is_request: bool,
     },
+    /// Stops the first thread that changes or syncs a file, so that its stack can be read.
+    #[doc(hidden)]
+    HoldAtFile {
+        /// The time from which changes count.
+        from_ns: u64,
+        /// The start of the file's name, without its directory.
+        name: Vec<u8>,
+    },
     /// Changes the contents of `/etc/machine-id`.
     #[doc(hidden)]
     MachineId {
@@ -415,6 +423,7 @@ encode_enum!(Control {
     46 FailNextSend { is_wanted }
     47 MachineId { id }
     48 Hold { from_ns skipped is_request }
+    49 HoldAtFile { from_ns name }
 });
 
 /// An action of a program that [`Output`] does not cover, or a diagnostic.

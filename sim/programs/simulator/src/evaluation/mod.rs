@@ -9,6 +9,7 @@
 
 pub(crate) mod accept;
 pub(crate) mod behavior;
+pub(crate) mod bugs;
 pub(crate) mod check;
 pub(crate) mod checks;
 pub(crate) mod circumstances;

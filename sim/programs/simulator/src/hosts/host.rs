@@ -22,6 +22,7 @@ use super::shared_files::SharedFiles;
 use super::step_report::StepReport;
 use super::text_volume::{TextRate, TextVolume};
 use super::unread::Unread;
+use crate::debugger::{HeldStep, Hold};
 use std::collections::VecDeque;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -124,7 +125,7 @@ pub(crate) struct Host {
     has_bad_read: bool,
     preemptions: preemptions::Preemptions,
     /// The line or request at which a debugger stops a thread, if any.
-    pub(super) hold: Option<crate::debugger::Hold>,
+    pub(super) hold: Option<Hold>,
     /// The number of active pause faults.
     pause_count: u32,
     /// The number of times that a command was started.
@@ -542,10 +543,17 @@ impl Host {
         };
         if let Some(hold) = self.hold.as_ref().filter(|hold| at <= hold.at) {
             // The time of an output is rounded up, and a fault can change the clock before then.
-            self.guest.control(Control::Hold {
-                from_ns: (self.clock.read(hold.at) * 1_000).saturating_sub(999),
-                skipped: hold.earlier,
-                is_request: hold.is_request,
+            let from_ns = (self.clock.read(hold.at) * 1_000).saturating_sub(999);
+            self.guest.control(match &hold.step {
+                HeldStep::Line(skipped) | HeldStep::Request(skipped) => Control::Hold {
+                    from_ns,
+                    skipped: *skipped,
+                    is_request: matches!(hold.step, HeldStep::Request(_)),
+                },
+                HeldStep::File(name) => Control::HoldAtFile {
+                    from_ns,
+                    name: name.clone().into_bytes(),
+                },
             });
         }
         self.guest.resume(times, &processes.inputs);
@@ -650,6 +658,14 @@ impl Host {
                         .map(|(ns, effect)| (to_virtual_time(ns), effect)),
                 );
                 processes.wake_us = step.wake.map(|ns| ns.div_ceil(1_000));
+                // The reason of a hang has no source lines, because it is part of the trace.
+                if let Some(End::Hung { stack, .. } | End::Busy { stack, .. }) = &step.end {
+                    let event = Event::Crashed {
+                        stack: stack.clone(),
+                    };
+                    self.effects
+                        .push_back((to_virtual_time(step.now), Effect::Event(event)));
+                }
                 match step.end {
                     Some(end) => (
                         to_virtual_time(step.now),

@@ -32,7 +32,7 @@ pub(crate) use enumeration::Enumeration;
 pub use kinds::{AIMED_KINDS, Trait};
 pub(crate) use script::aimed_kind;
 pub(crate) use site::matches_name;
-pub use site::{Site, check_site};
+pub use site::{Site, check_site, file_of_site};
 pub use usage::{DeclaredUsage, Usage};
 
 use crate::spec::limits::opportunity::Opportunity;

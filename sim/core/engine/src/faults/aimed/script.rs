@@ -101,6 +101,11 @@ impl Aim {
         aim_label(&self.kind, self.number, 0)
     }
 
+    /// Returns the name of the site at which the fault fires, or `None` if it is timed.
+    pub fn site_name(&self) -> Option<&str> {
+        Some(&self.site.as_ref()?.name)
+    }
+
     /// Returns the copy that the fault is meant to disturb.
     pub fn host(&self) -> &str {
         &self.host

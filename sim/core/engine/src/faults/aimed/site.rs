@@ -13,19 +13,9 @@ use zabsim_types::redaction::may_stand_for;
 use zabsim_types::text::quoted;
 use zabsim_types::{ClientFrame, Op, OpKind, SessionId, error};
 
-/// The first words of the sites that zabsim observes only when their step is complete.
-const COMPLETED_STEPS: [&str; 10] = [
-    "expiry",
-    "lock",
-    "unlock",
-    "notification",
-    "claim",
-    "write",
-    "fsync",
-    "rename",
-    "truncate",
-    "unlink",
-];
+/// The first words of the sites that zabsim observes only when their step is complete, like
+/// those of files.
+const COMPLETED_STEPS: [&str; 5] = ["expiry", "lock", "unlock", "notification", "claim"];
 
 const EXPIRY: &str = "expiry";
 const CLAIM: &str = "claim";
@@ -36,6 +26,18 @@ pub(super) const DIAL: &str = "dial ";
 
 /// The number of a path's components that distinguish sites.
 const DEPTH_MAX: usize = 6;
+
+/// The first words of the sites of file operations.
+const FILE_STEPS: [&str; 5] = ["write", "fsync", "rename", "truncate", "unlink"];
+
+/// Returns the fixed start of the file name in the site `name`, or `None` if it is no file
+/// operation.
+pub fn file_of_site(name: &str) -> Option<&str> {
+    let (verb, file) = name.split_once(' ').unwrap_or((name, ""));
+    file.split('*')
+        .next()
+        .filter(|_| FILE_STEPS.contains(&verb))
+}
 
 impl Class {
     /// The relative probability that a fault fires at a site of this class.
@@ -207,11 +209,11 @@ pub fn check_site(name: &str, is_before: bool) -> Result<(), zabsim_types::Error
     let (verb, path) = name.split_once(' ').unwrap_or((name, ""));
     let is_request = OpKind::deserialize(StrDeserializer::<Error>::new(verb)).is_ok()
         || ["connect", "reconnect", "setWatches", "send", "dial"].contains(&verb);
-    if !is_request && !COMPLETED_STEPS.contains(&verb) {
+    if !is_request && !COMPLETED_STEPS.contains(&verb) && !FILE_STEPS.contains(&verb) {
         return Err(error!("unknown site {}", quoted(name)).hint(format!(
             "start with a request such as getData, or with connect, \
              reconnect, setWatches, dial, send, {}",
-            COMPLETED_STEPS.join(", ")
+            [COMPLETED_STEPS, FILE_STEPS].concat().join(", ")
         )));
     }
     if is_before && !is_request {

@@ -94,6 +94,7 @@ impl Task {
             return result;
         }
         self.release_held_files();
+        self.hold_after_file_change();
         self.detect_spinning((call, a), result, self.now.saturating_sub(start_ns));
         if let Ok(value) = result {
             self.observe_fallback(call, a, value);

@@ -1,6 +1,7 @@
 //! Applies the commands and inputs with which the simulator starts a step.
 
 use super::net::as_ipv6;
+use crate::preload::kernel::link::HeldStep;
 use crate::preload::kernel::signal::SignalInfo;
 use crate::preload::prelude::*;
 use crate::protocol::{Control, Input};
@@ -65,7 +66,17 @@ impl Task {
                 from_ns,
                 skipped,
                 is_request,
-            } => self.prepare_hold(from_ns, skipped, is_request),
+            } => {
+                let step = if is_request {
+                    HeldStep::Request
+                } else {
+                    HeldStep::Line
+                };
+                self.prepare_hold(from_ns, skipped, step);
+            }
+            Control::HoldAtFile { from_ns, name } => {
+                self.prepare_hold(from_ns, 0, HeldStep::File(name))
+            }
             Control::FailNextSend { is_wanted } => self.network.fails_next_send = is_wanted,
             Control::CancelSyncError {} => self.fs.disk.next_sync_fails = false,
         }

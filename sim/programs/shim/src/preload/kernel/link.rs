@@ -34,10 +34,19 @@ pub struct Link {
     pub reported: BTreeSet<Vec<u8>>,
 }
 
-/// The progress toward the line or request that `Control::Hold` names.
+/// The kind of step at which a thread stops.
+#[derive(PartialEq, Eq)]
+pub enum HeldStep {
+    Line,
+    Request,
+    /// A change of a file whose name starts with these bytes.
+    File(Vec<u8>),
+}
+
+/// The progress toward the step that `Control::Hold` or `Control::HoldAtFile` names.
 pub struct Hold {
-    pub is_request: bool,
-    /// The time from which lines or requests count.
+    pub step: HeldStep,
+    /// The time from which such steps count.
     pub from_ns: u64,
     /// The number of those that have yet to pass.
     pub skipped: u32,

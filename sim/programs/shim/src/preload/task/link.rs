@@ -113,6 +113,7 @@ impl Task {
             FileEvent::Wrote { old, .. } | FileEvent::Resized { old, .. } => old.len(),
             _ => 0,
         });
+        self.count_file_change(&event);
         self.queue_event(Event::File { event });
     }
 

@@ -235,7 +235,8 @@ impl<'a> Examination<'a> {
         own.filter_map(|event| Some((event.at, event.line()?)))
     }
 
-    /// Returns the native stack with which a process of `host` has crashed in the millisecond of `at`.
+    /// Returns the native stack with which a process of `host` has crashed or hung in the
+    /// millisecond of `at`.
     pub(super) fn crash_stack(&self, host: usize, at: Time) -> Option<&'a str> {
         let mut own = CopyEvent::all(self.inputs)
             .filter(|event| event.copy == host && event.at.as_ms().abs_diff(at.as_ms()) <= 1);

@@ -4,13 +4,16 @@ use super::stable_text::stable_line;
 use super::statements::stable_statement;
 use super::{Examination, former};
 use crate::evaluation::checks::programming_error::{is_programming_error, name_in};
-use crate::stack_text::{Printed, read_stacks};
+use crate::stack_text::{Printed, Statements, read_stacks};
 use std::collections::BTreeMap;
 use zabsim_engine::spec::lines::plain_line;
 use zabsim_types::Time;
 use zabsim_types::behavior::{Behavior, Site, Step};
 use zabsim_types::stack::{Frame, Origin, Stack};
 use zabsim_types::stack_traces::exception_name;
+
+/// The maximum number of callers in a behavior.
+const CALLERS_MAX: usize = 4;
 
 /// An exception or a panic that a host has printed with its stack.
 pub(super) struct Exception {
@@ -21,8 +24,8 @@ pub(super) struct Exception {
     pub(super) is_unhandled: bool,
     /// The stack that identifies the bug: the exception's own, or the root of its group.
     root: Stack,
-    /// The statement that Python has printed for the location of `root`.
-    statement: Option<String>,
+    /// The statements that Python has printed for `root`.
+    statements: Statements,
 }
 
 impl Exception {
@@ -96,6 +99,38 @@ fn root_of<'a>(printed: &'a Printed, all: &'a [Printed]) -> &'a Printed {
     bug.or(first).unwrap_or(printed)
 }
 
+/// Returns the word by which source code calls the function `name`. It is empty for a constructor,
+/// an operator or a module, which any statement can call.
+fn written_name(name: &str) -> &str {
+    let last = name.rsplit(['.', ':']).next().unwrap_or_default();
+    match last.starts_with('<') || last.ends_with("__") {
+        true => "",
+        false => last,
+    }
+}
+
+/// Returns the names of the functions above the location of `stack`, up to the first one that is no
+/// relay. `statement` supplies the source of a frame, if it is known.
+fn callers(stack: &Stack, statement: impl Fn(&Frame) -> Option<String>) -> Vec<String> {
+    let mut frames = stack.own_frames();
+    let mut names = Vec::from_iter(frames.next().map(Frame::name));
+    for frame in frames {
+        let name = frame.name();
+        if name.is_empty() || names.contains(&name) {
+            continue;
+        }
+        // The caller of a decorated function names that function, and not its wrapper.
+        let mut callees = names.iter().map(|callee| written_name(callee));
+        let is_relay =
+            statement(frame).is_some_and(|code| !callees.any(|callee| code.contains(callee)));
+        names.push(name);
+        if !is_relay || names.len() > CALLERS_MAX {
+            break;
+        }
+    }
+    names.into_iter().skip(1).collect()
+}
+
 impl Examination<'_> {
     /// Returns the exceptions of the process that `host` ran at the time `at`, up to the time `until`.
     pub(super) fn exceptions(&self, host: usize, at: Time, until: Time) -> Vec<Exception> {
@@ -116,7 +151,7 @@ impl Examination<'_> {
                     || is_own && is_programming_error(stack.error.as_deref()?),
                 stack,
                 root: root.stack.clone(),
-                statement: root.statement().map(String::from),
+                statements: root.statements().clone(),
             })
         };
         let outermost = stacks.iter().filter(|printed| !printed.is_nested);
@@ -137,33 +172,32 @@ impl Examination<'_> {
 
     /// Names the statement at the location of `stack`, and the application's function that has called
     /// that code. They tell apart the bugs of one function, and those of the callers of one helper.
-    /// `printed` is the statement if the program has printed it.
-    pub(super) fn describe_call(
-        &self,
-        host: usize,
-        stack: &Stack,
-        printed: Option<&str>,
-    ) -> String {
+    /// A caller that does not name its callee, such as a decorator, only passes calls on, so its
+    /// own caller follows. `printed` has the statements that the program has printed.
+    pub(super) fn describe_call(&self, host: usize, stack: &Stack, printed: &Statements) -> String {
         let Some(location) = stack.location() else {
             return String::new();
         };
-        let read = || self.source_lines?(&self.hosts[host].name, location);
-        let lines = printed.map(String::from).or_else(read);
-        let is_python = printed.is_some() || location.file.ends_with(".py");
-        let statement = lines.and_then(|lines| stable_statement(&lines, is_python));
-        let (own, mut names) = (location.name(), stack.own_frames().map(Frame::name));
-        let caller = names.find(|name| *name != own && !name.is_empty());
-        let parts = [
-            statement.map(|statement| format!(" at `{statement}`")),
-            caller.map(|caller| format!(", called from `{caller}`")),
-        ];
-        parts.into_iter().flatten().collect()
+        let statement = |frame: &Frame| {
+            let read = || self.source_lines?(&self.hosts[host].name, frame);
+            printed
+                .get(&(frame.file.clone(), frame.line))
+                .cloned()
+                .or_else(read)
+        };
+        let is_python = !printed.is_empty() || location.file.ends_with(".py");
+        let own = statement(location).and_then(|lines| stable_statement(&lines, is_python));
+        let own = own.map(|statement| format!(" at `{statement}`"));
+        let callers = callers(stack, statement);
+        let callers =
+            (!callers.is_empty()).then(|| format!(", called from `{}`", callers.join("` in `")));
+        own.into_iter().chain(callers).collect()
     }
 
     /// Names an exception with its code.
     pub(super) fn describe(&self, exception: &Exception) -> String {
         let (host, root) = (exception.host, &exception.root);
-        let call = self.describe_call(host, root, exception.statement.as_deref());
+        let call = self.describe_call(host, root, &exception.statements);
         describe_error(root, Frame::name) + &call
     }
 

@@ -6,7 +6,7 @@ use super::stable_text::stable_line;
 use super::{Examination, Kind, former};
 use crate::evaluation::checks::programming_error::name_of_exit;
 use crate::evaluation::index::activity::Call;
-use crate::stack_text::{read_stacks, stack_of_functions};
+use crate::stack_text::{Statements, read_stacks, stack_of_functions};
 use zabsim_engine::environment::end_reason::decode_hang;
 use zabsim_engine::environment::external::ProgramEnd;
 use zabsim_engine::spec::lines::{is_progress_report, plain_line};
@@ -135,7 +135,7 @@ impl Examination<'_> {
             )
         };
         Some(Behavior {
-            text: text(&stack, Frame::name) + &self.describe_call(host, &stack, None),
+            text: text(&stack, Frame::name) + &self.describe_call(host, &stack, &Statements::new()),
             former_text: Some(text(&former::stack(&stack), former::name)),
             is_weak: stack.location().is_none(),
             site: Some(Site {
@@ -161,6 +161,15 @@ impl Examination<'_> {
             self.program(host),
             function.unwrap_or_default()
         );
+        let location = |stack: &Stack| stack.location().map(Frame::name);
+        let printed = self
+            .crash_stack(host, at)
+            .and_then(|text| read_stacks(text.lines()).pop());
+        if let Some(printed) =
+            printed.filter(|printed| location(&printed.stack) == location(&stack))
+        {
+            stack = printed.stack;
+        }
         stack.error = Some(format!("it {}", predicate.trim_end_matches(',')));
         Some(Behavior {
             text: text.trim_end_matches(',').into(),

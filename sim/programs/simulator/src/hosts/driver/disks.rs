@@ -24,25 +24,15 @@ pub(super) struct DiskOperation {
 impl DiskOperation {
     /// Returns `None` if the event does not complete an operation that changes the disk.
     pub(super) fn of(event: &FileEvent) -> Option<DiskOperation> {
-        let (names, path): (&[&str], _) = match event {
-            FileEvent::Wrote { name, .. } => (&["append"], name),
-            FileEvent::Resized {
-                name,
-                is_last: true,
-                ..
-            } => (&["truncate"], name),
-            FileEvent::SyncEnded {
-                name,
-                has_failed: false,
-                ..
-            } => (&["sync"], name),
-            FileEvent::Renamed { to, .. } => (&["rename", "replace"], to),
-            FileEvent::Unlinked { path, .. } => (&["delete"], path),
-            FileEvent::Linked { path, .. } | FileEvent::ModeChanged { path, .. } => (&[], path),
-            _ => return None,
+        let file = String::from_utf8_lossy(event.changed_file()?).into_owned();
+        let names: &[&str] = match event {
+            FileEvent::Wrote { .. } => &["append"],
+            FileEvent::Resized { .. } => &["truncate"],
+            FileEvent::SyncEnded { .. } => &["sync"],
+            FileEvent::Renamed { .. } => &["rename", "replace"],
+            FileEvent::Unlinked { .. } => &["delete"],
+            _ => &[],
         };
-        let name = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
-        let file = String::from_utf8_lossy(name).into_owned();
         Some(DiskOperation { names, file })
     }
 }

@@ -57,7 +57,11 @@ impl Driver<'_> {
                 && driver.simulator.clients.programs()[copy].is_crashed()
         };
         let is_running = self.hosts().supervised(host).is_running();
-        let Some(site) = site.filter(|_| is_running && !self.simulator.faults.are_healed()) else {
+        let now = self.simulator.now;
+        let is_held = (self.host(host).hold.as_ref()).is_some_and(|hold| hold.at <= now);
+        let Some(site) =
+            site.filter(|_| is_running && !is_held && !self.simulator.faults.are_healed())
+        else {
             return perform(self);
         };
         if is_crashed(self) {
