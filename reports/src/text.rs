@@ -202,11 +202,14 @@ fn check_summary(report: &RunReport, shows_hints: bool) -> String {
     };
     let examined = report.checks.iter().filter(|check| check.examined > 0);
     let hint = if shows_hints { "; -v lists them" } else { "" };
+    let checks = counted(examined.count() as u64, "check");
+    if report.servers == 0 {
+        return format!("the programs, by {checks}{hint}");
+    }
     format!(
-        "{} of {}{breakdown}, by {}{hint}",
+        "{} of {}{breakdown}, by {checks}{hint}",
         counted(ops.ok + ops.failed + ops.unknown, "operation"),
         counted(report.clients.into(), "client"),
-        counted(examined.count() as u64, "check"),
     )
 }
 
