@@ -115,9 +115,9 @@ def test_the_last_of_many_failures_is_not_hidden(project, program, lines):
 
 TWO_CALLERS = """
 import os, sys, time
-def logged(function):
+def logged(needed):
     def wrapper(*arguments):
-        return function(*arguments)
+        return needed(*arguments)
     return wrapper
 @logged
 def need(key):
@@ -127,7 +127,7 @@ def register():
 def commit():
     need("id")
 print("started", flush=True)
-time.sleep(int(sys.argv[1]))
+time.sleep(5 + int(sys.argv[1]))
 if sys.argv[1] == "1":
     register()
 if os.path.exists(sys.argv[0] + ".edited"):
@@ -140,6 +140,7 @@ def test_a_known_bug_hides_no_later_one_with_its_symptom(project):
     run = [str(PYTHON), str(project.write("app.py", TWO_CALLERS)), "{host.index}"]
     project.scenario({"name": "app", "run": run, "copies": 2, "expect": [{"prints": "started"}]})
     text = nights(project, 5, 5, between=lambda: project.write("app.py.edited", ""))
+    assert "New since the earlier campaigns" in text
     assert "called from `wrapper` in `register`" in text
     summary = json.loads((project.directory / "new/summary.json").read_text())
     assert "called from `wrapper` in `commit`" in str(summary["other_behaviors"])

@@ -42,6 +42,9 @@ pub(super) fn render(summary: &Summary, insights: &Insights, dir: Option<&str>, 
         render_failure(index + 1, is_new, (failure, insights), (summary, dir), out);
         for other in insights.unlisted_failures(summary, failure) {
             line!(out, "   With      {}", visible(&other.message));
+            if let Some(behavior) = other.behavior.as_ref().filter(|found| !found.is_weak) {
+                line!(out, "             {}", visible(&behavior.text));
+            }
             line!(out, "             {}", typed(&other.run.reproduce));
         }
     }

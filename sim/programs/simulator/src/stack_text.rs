@@ -70,9 +70,6 @@ const UNCAUGHT_HEADINGS: [&str; 3] = ["Exception ignored ", "Exception in callba
 /// The source line with which a result raises the exception that it has stored.
 const SHARED_RAISE: &str = "raise self._exception";
 
-/// The lines of statements, by the file and line of their frame.
-pub(crate) type Statements = BTreeMap<(String, u32), String>;
-
 /// A stack in a program's output or in a dump.
 #[derive(Debug, Default)]
 pub struct Printed {
@@ -91,7 +88,8 @@ pub struct Printed {
     pub member: Option<(usize, usize)>,
     /// Whether Node.js has printed the stack as a property of another error.
     pub is_nested: bool,
-    statements: Statements,
+    /// The source lines that Python has printed, by the file and line of their frame.
+    statements: BTreeMap<(String, u32), String>,
     /// Whether the frames were printed outermost first.
     is_python: bool,
     /// Whether any further frames belong to another thread.
@@ -99,9 +97,11 @@ pub struct Printed {
 }
 
 impl Printed {
-    /// Returns the source lines that Python has printed, by the file and line of their frame.
-    pub(crate) fn statements(&self) -> &Statements {
-        &self.statements
+    /// Returns the lines of the statement at the stack's location, if the program has printed them.
+    pub fn statement(&self) -> Option<&str> {
+        let frame = self.stack.location()?;
+        let lines = self.statements.get(&(frame.file.clone(), frame.line))?;
+        Some(lines)
     }
 }
 

@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use zabsim_engine::run::RunOutcome;
 use zabsim_types::behavior::Behavior;
-use zabsim_types::run::{Finding, Role, RunReport};
+use zabsim_types::run::{CheckKind, Finding, Role, RunReport};
 use zabsim_types::symptom::symptom_of;
 
 /// The maximum number of a run's symptoms that get a behavior.
@@ -23,7 +23,10 @@ const OCCURRENCES_MAX: usize = 50;
 fn examined(findings: &[Finding]) -> Vec<usize> {
     let mut by_symptom = BTreeMap::<_, Vec<_>>::new();
     for (index, finding) in findings.iter().enumerate() {
-        if finding.is_applications() {
+        // A program that never starts or finishes after another one's exit shows no further bug.
+        let is_consequence =
+            finding.role == Role::Repeat && finding.check.kind == CheckKind::Program;
+        if finding.is_applications() && !is_consequence {
             let onset = finding.diagnosis.cause.submission().unwrap_or(finding.at);
             by_symptom
                 .entry(symptom_of(finding))

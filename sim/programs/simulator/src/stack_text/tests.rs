@@ -184,7 +184,7 @@ fn python_prints_the_statement_of_a_frame() {
         "  File \"/app/a.py\", line 3, in walk\n    walk(tree[\n    ~~~~^^^^^^\n        key])\n";
     let text = format!("Traceback (most recent call last):\n{frame}{frame}KeyError: 3\n");
     assert_eq!(
-        Vec::from_iter(read_stacks(text.lines())[0].statements().values()),
-        ["walk(tree[\nkey])\n"]
+        read_stacks(text.lines())[0].statement(),
+        Some("walk(tree[\nkey])\n")
     );
 }

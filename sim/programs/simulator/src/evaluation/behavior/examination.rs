@@ -81,7 +81,7 @@ pub(super) fn describe_op(op: &Op, names: &[&str]) -> String {
 }
 
 /// Returns the path of a request, or of the first part of a multi.
-fn path_of(op: &Op) -> Option<&str> {
+pub(super) fn path_of(op: &Op) -> Option<&str> {
     match op {
         Op::Multi { ops } | Op::MultiRead { ops } => path_of(ops.first()?),
         op => Some(op.path()?),

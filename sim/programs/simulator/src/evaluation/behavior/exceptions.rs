@@ -4,7 +4,7 @@ use super::stable_text::stable_line;
 use super::statements::stable_statement;
 use super::{Examination, former};
 use crate::evaluation::checks::programming_error::{is_programming_error, name_in};
-use crate::stack_text::{Printed, Statements, read_stacks};
+use crate::stack_text::{Printed, read_stacks};
 use std::collections::BTreeMap;
 use zabsim_engine::spec::lines::plain_line;
 use zabsim_types::Time;
@@ -13,7 +13,7 @@ use zabsim_types::stack::{Frame, Origin, Stack};
 use zabsim_types::stack_traces::exception_name;
 
 /// The maximum number of callers in a behavior.
-const CALLERS_MAX: usize = 4;
+const CALLERS_MAX: usize = 6;
 
 /// An exception or a panic that a host has printed with its stack.
 pub(super) struct Exception {
@@ -24,8 +24,8 @@ pub(super) struct Exception {
     pub(super) is_unhandled: bool,
     /// The stack that identifies the bug: the exception's own, or the root of its group.
     root: Stack,
-    /// The statements that Python has printed for `root`.
-    statements: Statements,
+    /// The statement that Python has printed for the location of `root`.
+    statement: Option<String>,
 }
 
 impl Exception {
@@ -99,36 +99,19 @@ fn root_of<'a>(printed: &'a Printed, all: &'a [Printed]) -> &'a Printed {
     bug.or(first).unwrap_or(printed)
 }
 
-/// Returns the word by which source code calls the function `name`. It is empty for a constructor,
-/// an operator or a module, which any statement can call.
-fn written_name(name: &str) -> &str {
-    let last = name.rsplit(['.', ':']).next().unwrap_or_default();
-    match last.starts_with('<') || last.ends_with("__") {
-        true => "",
-        false => last,
-    }
-}
-
-/// Returns the names of the functions above the location of `stack`, up to the first one that is no
-/// relay. `statement` supplies the source of a frame, if it is known.
-fn callers(stack: &Stack, statement: impl Fn(&Frame) -> Option<String>) -> Vec<String> {
-    let mut frames = stack.own_frames();
-    let mut names = Vec::from_iter(frames.next().map(Frame::name));
-    for frame in frames {
-        let name = frame.name();
-        if name.is_empty() || names.contains(&name) {
-            continue;
-        }
-        // The caller of a decorated function names that function, and not its wrapper.
-        let mut callees = names.iter().map(|callee| written_name(callee));
-        let is_relay =
-            statement(frame).is_some_and(|code| !callees.any(|callee| code.contains(callee)));
-        names.push(name);
-        if !is_relay || names.len() > CALLERS_MAX {
-            break;
+/// Returns the names of the application's functions above the location of `stack`, innermost first.
+/// The entry point says nothing, unless it is the only one.
+fn callers(stack: &Stack) -> Vec<String> {
+    let mut names = Vec::new();
+    for name in stack.own_frames().map(Frame::name) {
+        let is_first = names.is_empty();
+        let is_entry_point = names.len() > 1
+            && (name == "<module>" || name.rsplit(['.', ':']).next() == Some("main"));
+        if is_first || !name.is_empty() && !is_entry_point && !names.contains(&name) {
+            names.push(name);
         }
     }
-    names.into_iter().skip(1).collect()
+    names.into_iter().skip(1).take(CALLERS_MAX).collect()
 }
 
 impl Examination<'_> {
@@ -151,7 +134,7 @@ impl Examination<'_> {
                     || is_own && is_programming_error(stack.error.as_deref()?),
                 stack,
                 root: root.stack.clone(),
-                statements: root.statements().clone(),
+                statement: root.statement().map(String::from),
             })
         };
         let outermost = stacks.iter().filter(|printed| !printed.is_nested);
@@ -170,34 +153,34 @@ impl Examination<'_> {
         found
     }
 
-    /// Names the statement at the location of `stack`, and the application's function that has called
-    /// that code. They tell apart the bugs of one function, and those of the callers of one helper.
-    /// A caller that does not name its callee, such as a decorator, only passes calls on, so its
-    /// own caller follows. `printed` has the statements that the program has printed.
-    pub(super) fn describe_call(&self, host: usize, stack: &Stack, printed: &Statements) -> String {
+    /// Names the statement at the location of `stack`, and the application's functions that have
+    /// called that code. They tell apart the bugs of one function, and those of the users of shared
+    /// helpers. `printed` is the statement if the program has printed it.
+    pub(super) fn describe_call(
+        &self,
+        host: usize,
+        stack: &Stack,
+        printed: Option<&str>,
+    ) -> String {
         let Some(location) = stack.location() else {
             return String::new();
         };
-        let statement = |frame: &Frame| {
-            let read = || self.source_lines?(&self.hosts[host].name, frame);
-            printed
-                .get(&(frame.file.clone(), frame.line))
-                .cloned()
-                .or_else(read)
-        };
-        let is_python = !printed.is_empty() || location.file.ends_with(".py");
-        let own = statement(location).and_then(|lines| stable_statement(&lines, is_python));
-        let own = own.map(|statement| format!(" at `{statement}`"));
-        let callers = callers(stack, statement);
-        let callers =
-            (!callers.is_empty()).then(|| format!(", called from `{}`", callers.join("` in `")));
-        own.into_iter().chain(callers).collect()
+        let read = || self.source_lines?(&self.hosts[host].name, location);
+        let lines = printed.map(String::from).or_else(read);
+        let is_python = printed.is_some() || location.file.ends_with(".py");
+        let statement = lines.and_then(|lines| stable_statement(&lines, is_python));
+        let callers = callers(stack).join("` in `");
+        let parts = [
+            statement.map(|statement| format!(" at `{statement}`")),
+            (!callers.is_empty()).then(|| format!(", called from `{callers}`")),
+        ];
+        parts.into_iter().flatten().collect()
     }
 
     /// Names an exception with its code.
     pub(super) fn describe(&self, exception: &Exception) -> String {
         let (host, root) = (exception.host, &exception.root);
-        let call = self.describe_call(host, root, &exception.statements);
+        let call = self.describe_call(host, root, exception.statement.as_deref());
         describe_error(root, Frame::name) + &call
     }
 
@@ -229,5 +212,33 @@ impl Examination<'_> {
         let mut all = self.exceptions(host, at, until).into_iter();
         let first = all.find(|exception| exception.is_unhandled && exception.at >= from)?;
         Some(self.failure_with(first))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_callers_reach_past_helpers_but_omit_the_entry_point() {
+        for (functions, expected) in [
+            (
+                "<lambda> retry remove prune main <module>",
+                "retry remove prune",
+            ),
+            ("walk walk visit walk sync Server.main", "visit sync"),
+            ("handle main <module>", "main"),
+            ("<module>", ""),
+        ] {
+            let frame = |function: &str| Frame {
+                function: function.into(),
+                ..Frame::default()
+            };
+            let stack = Stack {
+                error: None,
+                frames: functions.split(' ').map(frame).collect(),
+            };
+            assert_eq!(callers(&stack).join(" "), expected);
+        }
     }
 }

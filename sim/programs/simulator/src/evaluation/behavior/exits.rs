@@ -6,7 +6,7 @@ use super::stable_text::stable_line;
 use super::{Examination, Kind, former};
 use crate::evaluation::checks::programming_error::name_of_exit;
 use crate::evaluation::index::activity::Call;
-use crate::stack_text::{Statements, read_stacks, stack_of_functions};
+use crate::stack_text::{read_stacks, stack_of_functions};
 use zabsim_engine::environment::end_reason::decode_hang;
 use zabsim_engine::environment::external::ProgramEnd;
 use zabsim_engine::spec::lines::{is_progress_report, plain_line};
@@ -135,7 +135,7 @@ impl Examination<'_> {
             )
         };
         Some(Behavior {
-            text: text(&stack, Frame::name) + &self.describe_call(host, &stack, &Statements::new()),
+            text: text(&stack, Frame::name) + &self.describe_call(host, &stack, None),
             former_text: Some(text(&former::stack(&stack), former::name)),
             is_weak: stack.location().is_none(),
             site: Some(Site {

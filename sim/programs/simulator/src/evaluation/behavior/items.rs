@@ -1,7 +1,7 @@
 //! Identifies the bug that lost or repeated an item, by the requests that touched its node.
 
 use super::Examination;
-use super::examination::{Reply, describe_op, time_of};
+use super::examination::{Reply, describe_op, path_of, time_of};
 use super::stable_text::{contains_word, stable_path};
 use crate::evaluation::index::activity::Call;
 use std::collections::BTreeSet;
@@ -173,7 +173,7 @@ impl<'a> Examination<'a> {
             .filter(is_create)
             .filter(|call| call.txn.is_some())
             .any(|call| {
-                describe_op(call.request, &[]).contains('*')
+                path_of(call.request).is_some_and(|path| stable_path(path, &[]) != path)
                     || matches!(call.request, Op::Create { mode, .. } if mode.is_sequential())
             });
         if has_queue {
