@@ -2,13 +2,16 @@
 //! noticed the damage, such as the reader of a torn file.
 
 use super::requests::requests;
-use super::{dump_at, events_before, stacks_at};
+use super::{dump_at, events_before, lines, stacks_at};
 use crate::run::Finished;
 use zabsim_simulator::debugger::HeldStep;
 use zabsim_simulator::spec::{EventPattern, Trigger};
-use zabsim_simulator::{HostEvent, Printed, ProgramEvent, file_of_site};
+use zabsim_simulator::{HostEvent, Printed, ProgramEnd, ProgramEvent, file_of_site};
 use zabsim_types::behavior::{Location, Site, Step};
 use zabsim_types::stack::{Origin, Stack};
+
+/// The signal with which a fault ends a program.
+const SIGKILL: i32 = 9;
 
 /// The starts of the functions in which Go and the JVM change files. They mark no held thread.
 const FILE_FUNCTIONS: [&str; 8] = [
@@ -22,8 +25,9 @@ const FILE_FUNCTIONS: [&str; 8] = [
     "sun.nio.fs.",
 ];
 
-/// Returns the request or the file operation at which the last fault of the host of `site` fired.
-/// Returns `None` if that fault was timed, or if `site` already shows what the host did wrong.
+/// Returns the request or the file operation at which a fault of the host of `site` last fired.
+/// Returns `None` if another fault has killed the host since, or if `site` already shows what the
+/// host did wrong.
 pub(super) fn interrupted(finished: &Finished, site: &Site) -> Option<Location> {
     if !matches!(site.step, Step::Exception(_) | Step::Line { .. }) {
         return None;
@@ -35,6 +39,15 @@ pub(super) fn interrupted(finished: &Finished, site: &Site) -> Option<Location> 
         }
         _ => None,
     })?;
+    let mut later = events_before(finished, site).take_while(|recorded| recorded.at > at);
+    if later.any(|recorded| {
+        matches!(
+            recorded.event,
+            ProgramEvent::Stops(ProgramEnd::Killed(SIGKILL))
+        )
+    }) {
+        return None;
+    }
     let stacks = match file_of_site(name) {
         Some(file) => {
             let dump = dump_at(finished, &site.host, at, Some(HeldStep::File(file.into())))?;
@@ -74,21 +87,18 @@ fn scripted_site<'a>(finished: &'a Finished, label: &str) -> Option<&'a str> {
     }
 }
 
-/// Returns the stack of the only thread that is changing a file.
+/// Returns the stack of the held thread, or else of the only one that is changing a file.
 fn changing_thread(threads: &[Printed]) -> Option<Stack> {
     let is_changing = |thread: &&Printed| {
         let frames = thread.stack.frames.iter();
         let mut calls = frames.take_while(|frame| frame.origin == Origin::Runtime);
-        thread.is_writing
-            || calls.any(|frame| {
-                FILE_FUNCTIONS
-                    .iter()
-                    .any(|start| frame.function.starts_with(start))
-            })
+        calls.any(|frame| {
+            FILE_FUNCTIONS
+                .iter()
+                .any(|start| frame.function.starts_with(start))
+        })
     };
-    let has_code =
-        |thread: &&Printed| thread.stack.error.is_none() && thread.stack.location().is_some();
-    let mut changing = threads.iter().filter(has_code).filter(is_changing);
-    let thread = changing.next().filter(|_| changing.next().is_none())?;
-    Some(thread.stack.clone())
+    let mut changing = threads.iter().filter(is_changing);
+    let only = || changing.next().filter(|_| changing.next().is_none());
+    Some(lines::writer(threads).or_else(only)?.stack.clone())
 }

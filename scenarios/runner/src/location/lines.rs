@@ -13,13 +13,17 @@ pub(super) fn stacks(line: &str, threads: &[Printed]) -> Option<Vec<Stack>> {
     if let Some(exception) = reported_exception(line, threads) {
         return Some(vec![exception]);
     }
+    let mut stacks = vec![writer(threads)?.stack.clone()];
+    stacks.extend(waiting_in_libraries(threads));
+    Some(stacks)
+}
+
+/// Returns the thread that is writing, in the stack that is closest to the application.
+pub(super) fn writer(threads: &[Printed]) -> Option<&Printed> {
     let writing =
         (threads.iter()).filter(|thread| thread.is_writing && thread.stack.error.is_none());
     let ranked = writing.filter_map(|thread| Some((thread.stack.location()?.origin, thread)));
-    let (_, writer) = ranked.min_by_key(|(origin, _)| *origin)?;
-    let mut stacks = vec![writer.stack.clone()];
-    stacks.extend(waiting_in_libraries(threads));
-    Some(stacks)
+    Some(ranked.min_by_key(|(origin, _)| *origin)?.1)
 }
 
 /// Returns the exception that matches `line` better than any other. A variable can also hold an old

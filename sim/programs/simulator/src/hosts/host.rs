@@ -550,8 +550,9 @@ impl Host {
                     skipped: *skipped,
                     is_request: matches!(hold.step, HeldStep::Request(_)),
                 },
+                // A change that has waited for the simulator takes effect in the next microsecond.
                 HeldStep::File(name) => Control::HoldAtFile {
-                    from_ns,
+                    from_ns: from_ns.saturating_sub(1_000),
                     name: name.clone().into_bytes(),
                 },
             });

@@ -15,6 +15,7 @@ impl Task {
                 from_ns,
                 skipped,
                 thread: None,
+                is_due: false,
             }));
         }
         if let Some(index) = self.preemptions.sites.request_site {
@@ -75,14 +76,20 @@ impl Task {
             (HeldStep::File(start), Some(name)) => name.starts_with(start),
             _ => false,
         };
-        self.count_toward_hold(is_chosen, || 1);
+        if self.count_toward_hold(is_chosen, || 1)
+            && let Some(hold) = &mut self.link.hold
+        {
+            hold.is_due = true;
+        }
     }
 
     /// Stops a marked thread. That waits for the end of its call, when no file is borrowed.
     pub fn hold_after_file_change(&mut self) {
-        if (self.link.hold.as_ref()).is_some_and(|hold| {
-            matches!(hold.step, HeldStep::File(_)) && hold.thread == Some(self.tid)
-        }) {
+        let tid = self.tid;
+        if let Some(hold) = &mut self.link.hold
+            && hold.thread == Some(tid)
+            && std::mem::take(&mut hold.is_due)
+        {
             self.hold_thread();
         }
     }

@@ -52,6 +52,8 @@ pub struct Hold {
     pub skipped: u32,
     /// The thread that was stopped, or `None` until then.
     pub thread: Option<i32>,
+    /// Whether that thread has yet to stop, at the end of its system call.
+    pub is_due: bool,
 }
 
 impl Hold {
