@@ -231,10 +231,19 @@ impl Observation {
                     || (activity.latest_node(path)).is_some_and(|node| node.owner.is_some())
             };
             let is_heartbeat = is_update && is_own();
-            // With a second number, the path may name a worker that can hand over its work.
+            // A path that names its writer, possibly by a second number, is not updated after that
+            // copy has handed over its work.
+            let is_shared = || {
+                let writer = &self.hosts[host];
+                self.copies_of(std::slice::from_ref(&writer.program))
+                    .count()
+                    == 1
+                    || shape.matches('*').count() == 1 && !path.contains(&writer.name)
+            };
             if is_update
                 && !is_heartbeat
-                && shape.matches('*').count() == 1
+                && shape.contains('*')
+                && is_shared()
                 && (has_succeeded || self.has_lost_nodes)
             {
                 let member = self.member(path.to_string());

@@ -2,7 +2,7 @@
 
 use super::execution::Executor;
 use super::subjects::{Subjects, directory};
-use crate::evaluation::checks::recovery::{ANY_REQUEST, CLAIM, READ};
+use crate::evaluation::checks::recovery::{ANY_REQUEST, CLAIM, EACH_NODE, READ};
 use crate::spec::levels::{is_required, level_named, levels};
 use crate::spec::programs::ProgramSpec;
 use crate::spec::{Expectation, ProgramKind};
@@ -54,6 +54,9 @@ pub(super) fn apply_settings(
         if property.is_by_copy() && owners.clone().any(allows_idle_copies) {
             (property.count, property.shares) = (1, Vec::new());
         }
+        if property.subject.starts_with(EACH_NODE) && owners.clone().any(allows_idle_copies) {
+            return false;
+        }
         let read = property.subject.strip_prefix(READ).unwrap_or_default();
         property.needs_node &= !programs.iter().any(|program| allows_loss(program, read));
         let may_finish = |program: &ProgramSpec| {
@@ -100,7 +103,13 @@ fn configured_level(property: &InferredProperty, program: &ProgramSpec) -> Optio
     let holder = Signal::Holder.name();
     let of_holder =
         || claim.and_then(|it| find(&format!("{holder}:{it}")).or_else(|| find(holder)));
-    (find(&property.name()).or_else(of_holder)).or_else(|| find(property.signal.name()))
+    // The updates of each node refine those of any node.
+    let nodes = property.subject.strip_prefix(EACH_NODE);
+    let of_updates = || find(&format!("{}:setData {}", property.signal.name(), nodes?));
+    (find(&property.name())
+        .or_else(of_holder)
+        .or_else(of_updates))
+    .or_else(|| find(property.signal.name()))
 }
 
 /// Whether a declared property sets its own deadline for the same subject.

@@ -82,8 +82,8 @@ pub(super) fn infer(seen: &Observation, is_long: bool) -> Vec<InferredProperty> 
              signal, subject, ..
          }| {
             (
-                signal,
                 subject.starts_with(EACH_NODE),
+                signal,
                 subject.starts_with(ANY_REQUEST),
                 subject,
             )
