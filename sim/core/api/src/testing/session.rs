@@ -124,7 +124,13 @@ impl Session<'_> {
         }
         let mut test = scripted(&self.test, self.script)?;
         if let Some(seed) = self.variables.verify {
-            return verify::verify(reporter, seed, &test, self.code, self.options().threads);
+            return verify::verify(
+                reporter,
+                (seed, declared),
+                &test,
+                self.code,
+                self.options().threads,
+            );
         }
         let branch = env_var(branch::VARIABLE);
         if let Some(text) = &branch {

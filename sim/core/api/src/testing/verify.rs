@@ -10,7 +10,7 @@ use zabsim_driver::cargo::{self, Case, Code, Effort, SCRIPT_FILE};
 use zabsim_driver::{Subject, VERIFY_VARIABLE};
 use zabsim_engine::spec::Aim;
 use zabsim_engine::spec::seed::short_seed;
-use zabsim_engine::verification::{DEFAULT_RUNS, ObservedRun, situation_of_failure};
+use zabsim_engine::verification::{DEFAULT_RUNS, ObservedRun, Rate, situation_of_failure};
 use zabsim_guarantees::history_file;
 use zabsim_types::run::{RunReport, Verdict};
 use zabsim_types::visible::shown;
@@ -50,10 +50,15 @@ impl SavedFailure {
     }
 }
 
+/// The most seeds before a failure that count for its rate. A rarer bug needs more runs than a
+/// verification has.
+const PASSES_MAX: usize = 250;
+
 /// Runs variations of the failure that `test` saved for `seed`. Fails unless it is fixed.
+/// `declared` has the test's own seeds.
 pub(super) fn verify(
     reporter: &Reporter,
-    seed: u64,
+    (seed, declared): (u64, &mut dyn Iterator<Item = u64>),
     test: &Case,
     code: Code<'_>,
     threads: usize,
@@ -105,7 +110,14 @@ pub(super) fn verify(
                 .hint("restore its faults"),
         );
     }
+    // A test reports the first of its seeds that fails.
+    let passes = declared.take(PASSES_MAX).position(|other| other == seed);
+    let passes = passes.filter(|_| saved.branch.is_none());
     let effort = Effort {
+        rate: passes.map(|passes| Rate {
+            failed: 1,
+            runs: passes as u64 + 1,
+        }),
         runs: DEFAULT_RUNS.get(),
         threads,
         may_stretch: true,
@@ -244,6 +256,29 @@ mod tests {
         run(verifying(None), 0);
         // The variations come first, and all pass.
         let message = run(verifying(Some(1)), super::DEFAULT_RUNS.get() * 3 / 2);
+        assert!(message.contains("recurs with a new seed"), "{message}");
+    }
+
+    #[test]
+    fn a_bug_of_a_late_seed_needs_more_runs() {
+        let run = |seeds, fails: fn(u64) -> bool| {
+            execute(move || {
+                let runs = std::sync::atomic::AtomicU64::new(0);
+                let test = ensemble(1).faults("standard", Duration::from_secs(1));
+                test.sequential().check_with(seeds, 1..=30, |sim| {
+                    let run = runs.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+                    async move {
+                        sim.sleep(Duration::from_secs(1)).await;
+                        assert!(!fails(run));
+                    }
+                });
+            })
+        };
+        assert!(run(verifying(None), |run| run >= 29).contains("ZABSIM_VERIFY=30"));
+        // The default effort ends before that run.
+        let message = run(verifying(Some(30)), |run| {
+            run >= 4 * super::DEFAULT_RUNS.get()
+        });
         assert!(message.contains("recurs with a new seed"), "{message}");
     }
 

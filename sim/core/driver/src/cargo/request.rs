@@ -210,6 +210,7 @@ impl Request {
             runs: self.runs,
             threads: self.threads.unwrap_or_else(pool::cores),
             may_stretch: self.may_stretch,
+            rate: None,
         };
         let result = verify(
             case,

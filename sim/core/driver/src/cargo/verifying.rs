@@ -8,7 +8,7 @@ use std::sync::Arc;
 use zabsim_engine::run::RunOutcome;
 use zabsim_engine::spec::Trigger;
 use zabsim_engine::verification::{
-    Background, Original, Outcome, Relation, Situation, Variation, Verification, Verifier,
+    Background, Original, Outcome, Rate, Relation, Situation, Variation, Verification, Verifier,
 };
 use zabsim_types::cause::Cause;
 
@@ -21,6 +21,8 @@ pub struct Effort {
     pub threads: usize,
     /// Whether faults may last longer.
     pub may_stretch: bool,
+    /// How often the test had the bug, if that is known.
+    pub rate: Option<Rate>,
 }
 
 /// Verifies the fix of a `case` that lists its faults, and failed with `cause` and `behavior` in `situation`. Then
@@ -43,7 +45,10 @@ pub fn verify(
         cause,
         behavior,
         situation,
-        background: Background::default(),
+        background: Background {
+            rate: effort.rate,
+            ..Background::default()
+        },
     };
     let earliest_us = case.earliest_us();
     let job = |variation: Variation| -> Job<'_, _> {
