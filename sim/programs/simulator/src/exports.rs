@@ -11,7 +11,6 @@ pub use crate::run::conclusion::conclude;
 pub use crate::run::extra_runs::ExtraRuns;
 pub use crate::spec::programs::declares_claims;
 pub use crate::stack_text::{Printed, read_stacks};
-pub use zabsim_client::{Error as TestError, Result as TestResult};
 pub use zabsim_engine::directed::process::ProcessHandle;
 pub use zabsim_engine::directed::raw_connection::RawConnection;
 pub use zabsim_engine::directed::rng::SimRng;
