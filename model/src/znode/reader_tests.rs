@@ -656,6 +656,7 @@ fn server_settings_are_validated() {
         identities: vec![Id::new("ip", "127.0.0.1")],
         // The reader infers this option from the watch events, and the history has none.
         events_name_changes: false,
+        applications: crate::applications::CHECKS,
         ..Options::default()
     };
     let mut file = Vec::new();

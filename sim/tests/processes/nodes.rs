@@ -6,7 +6,7 @@ use madsim::runtime::Handle;
 use madsim::time::sleep;
 use zabsim::{ProcessHandle, simulate};
 
-/// Starts a sender that owns `/sender` and sends a datagram every 100 ms from a madsim task.
+/// Starts a talker that owns `/talker` and sends a datagram every 100 ms from a madsim task.
 /// Returns it, and the number of datagrams that have arrived.
 async fn pair(sim: &Sim) -> (ProcessHandle, Count) {
     let received = Count::default();
@@ -21,8 +21,8 @@ async fn pair(sim: &Sim) -> (ProcessHandle, Count) {
             }
         }
     });
-    let sender = sim.process("sender", |client| async move {
-        client.create("/sender", "", CreateMode::Ephemeral).await?;
+    let talker = sim.process("talker", |client| async move {
+        client.create("/talker", "", CreateMode::Ephemeral).await?;
         let endpoint = Endpoint::bind("0.0.0.0:1").await?;
         madsim::task::spawn(async move {
             loop {
@@ -35,7 +35,7 @@ async fn pair(sim: &Sim) -> (ProcessHandle, Count) {
     });
     sim.sleep(ms(3_000)).await;
     assert!(received.get() > 5);
-    (sender, received)
+    (talker, received)
 }
 
 /// Checks that nothing arrives and the session expires in the next 15 s, and that both recover
@@ -45,11 +45,11 @@ async fn assert_outage(sim: &Sim, received: &Count, undo: impl FnOnce()) -> Resu
     let before = received.get();
     sim.sleep(ms(14_000)).await;
     assert_eq!(received.get(), before);
-    assert!(!exists(sim, "/sender").await?);
+    assert!(!exists(sim, "/talker").await?);
     undo();
     sim.sleep(ms(15_000)).await;
     assert!(received.get() > before + 20);
-    assert!(exists(sim, "/sender").await?);
+    assert!(exists(sim, "/talker").await?);
     Ok(())
 }
 
@@ -57,11 +57,11 @@ async fn assert_outage(sim: &Sim, received: &Count, undo: impl FnOnce()) -> Resu
 fn the_faults_of_zabsim_stop_a_node() {
     for fault in 0..3 {
         simulate(1..=2, |sim| async move {
-            let (sender, received) = pair(&sim).await;
+            let (talker, received) = pair(&sim).await;
             match fault {
-                0 => sender.pause(ms(15_000)).await,
-                1 => sender.crash(ms(15_000)).await,
-                _ => sender.isolate(ms(15_000)).await,
+                0 => talker.pause(ms(15_000)).await,
+                1 => talker.crash(ms(15_000)).await,
+                _ => talker.isolate(ms(15_000)).await,
             }
             assert_outage(&sim, &received, || {}).await
         });
@@ -72,8 +72,8 @@ fn the_faults_of_zabsim_stop_a_node() {
 fn killing_a_node_ends_its_session() {
     simulate(1..=2, |sim| async move {
         let (_, received) = pair(&sim).await;
-        Handle::current().kill("sender");
-        assert_outage(&sim, &received, || Handle::current().restart("sender")).await
+        Handle::current().kill("talker");
+        assert_outage(&sim, &received, || Handle::current().restart("talker")).await
     });
 }
 
@@ -81,7 +81,7 @@ fn killing_a_node_ends_its_session() {
 fn clogging_a_node_ends_its_session() {
     simulate(1..=2, |sim| async move {
         let (_, received) = pair(&sim).await;
-        let node = Handle::current().get_node("sender").unwrap().id();
+        let node = Handle::current().get_node("talker").unwrap().id();
         NetSim::current().clog_node(node);
         assert_outage(&sim, &received, || NetSim::current().unclog_node(node)).await
     });
@@ -90,9 +90,9 @@ fn clogging_a_node_ends_its_session() {
 #[test]
 fn a_name_resolves_to_the_address_of_its_process() {
     simulate([1], |sim| async move {
-        let (sender, _) = pair(&sim).await;
-        let address = madsim::net::lookup_host("sender:1").await?.next().unwrap();
-        assert_eq!(address.ip(), sender.address());
+        let (talker, _) = pair(&sim).await;
+        let address = madsim::net::lookup_host("talker:1").await?.next().unwrap();
+        assert_eq!(address.ip(), talker.address());
         Ok(())
     });
 }
@@ -233,7 +233,7 @@ fn a_graceful_stop_reaches_a_handler_and_kills_one_that_takes_too_long() {
 
 #[test]
 fn a_delay_between_processes_slows_their_messages_until_it_ends() {
-    let delay = "{ between = 'sender', and = 'receiver', extra = ['5s', '6s'] }";
+    let delay = "{ between = 'talker', and = 'receiver', extra = ['5s', '6s'] }";
     let script = &format!("fault = [{{ at = '4s', do = {{ delay = {delay} }}, for = '3s' }}]");
     zabsim::ensemble(3)
         .script(script)
