@@ -240,6 +240,16 @@ def test_an_item_is_not_pending_if_only_its_payload_remains(project, queue, afte
     assert text in bug(project, app(source, copies=1, expect=expect))[0]
 
 
+def test_an_item_is_not_pending_if_its_submitter_gave_up_after_a_lost_reply(project):
+    source = """
+        zk = Session(server)
+        zk.send(CREATE, '/job-2', 0, OPEN_ACL, 0), zk.detach()
+        time.sleep(1), print('submitted job-2'), time.sleep(999)"""
+    expect = [{"submitted": r"submitted (?<item>\S+)", "processed": r"processed (?<item>\S+)"}]
+    text, _ = bug(project, app(source, copies=1, expect=expect))
+    assert text == "app acknowledged an item that it had not stored"
+
+
 def test_a_repeated_item_shows_the_last_write(project):
     source = """
         def reserve(zk):

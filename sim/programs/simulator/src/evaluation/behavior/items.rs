@@ -83,7 +83,20 @@ impl<'a> Examination<'a> {
             node.is_some_and(|node| node.owner.is_none() && node.removal.is_some())
         };
         let stored = self.nodes_of(item).filter(|(call, _)| is_early(call));
-        (stored.map(|(_, path)| path).find(is_removed)).or_else(|| self.node_of(item))
+        // The program has given up after a lost reply, so it may have omitted further nodes.
+        let is_abandoned = || {
+            let touches = |op: &Op| op.path().is_some_and(|path| contains_word(path, item));
+            let mut early = self.activity.calls.iter().filter(|call| is_early(call));
+            let last = early.rfind(|call| call.ops().iter().any(touches));
+            last.is_some_and(|call| {
+                matches!(call.request, Op::Create { .. }) && Reply::of(call) == Reply::Missing
+            })
+        };
+        let removed = stored.map(|(_, path)| path).find(is_removed);
+        removed.or_else(|| {
+            self.node_of(item)
+                .filter(|path| is_removed(path) || !is_abandoned())
+        })
     }
 
     /// Whether the nodes of a lost item still exist, so that its processing has only stopped.
