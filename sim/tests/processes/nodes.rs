@@ -11,7 +11,7 @@ use zabsim::{ProcessHandle, simulate};
 async fn pair(sim: &Sim) -> (ProcessHandle, Count) {
     let received = Count::default();
     let count = received.clone();
-    sim.process("receiver", move |_| {
+    sim.process("listener", move |_| {
         let count = count.clone();
         async move {
             let endpoint = Endpoint::bind("0.0.0.0:1").await?;
@@ -26,7 +26,7 @@ async fn pair(sim: &Sim) -> (ProcessHandle, Count) {
         let endpoint = Endpoint::bind("0.0.0.0:1").await?;
         madsim::task::spawn(async move {
             loop {
-                endpoint.send_to("receiver:1", 0, &[1]).await.unwrap();
+                endpoint.send_to("listener:1", 0, &[1]).await.unwrap();
                 sleep(ms(100)).await;
             }
         });
@@ -233,7 +233,7 @@ fn a_graceful_stop_reaches_a_handler_and_kills_one_that_takes_too_long() {
 
 #[test]
 fn a_delay_between_processes_slows_their_messages_until_it_ends() {
-    let delay = "{ between = 'talker', and = 'receiver', extra = ['5s', '6s'] }";
+    let delay = "{ between = 'talker', and = 'listener', extra = ['5s', '6s'] }";
     let script = &format!("fault = [{{ at = '4s', do = {{ delay = {delay} }}, for = '3s' }}]");
     zabsim::ensemble(3)
         .script(script)
