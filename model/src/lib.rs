@@ -65,6 +65,6 @@ pub mod intake {
 pub use checks::{Options, Staleness, check_all};
 pub use reference::{
     AccessContext, InitialNode, InitialTree, InvalidTree, Life, Model, Service, Settings, Stamp,
-    Trigger, WatchList, WatchesToSet,
+    Trigger, WatchList,
 };
 pub use zabsim_guarantees::{CommittedLog, CommittedTxn, TxnKind};

@@ -1,11 +1,12 @@
 //! Parses the requests in conformance cases. Enumerated arguments, such as the create mode, may be
 //! wire numbers or names. An argument may be null wherever ZooKeeper's Java classes allow that.
 
-use crate::reference::WatchesToSet;
 use serde::Deserialize;
 use serde_json::Value;
 use std::sync::Arc;
-use zabsim_types::{Acl, AddWatchMode, CreateMode, Data, Op, SyncMode, WatcherType, ZPath, Zxid};
+use zabsim_types::{
+    Acl, AddWatchMode, CreateMode, Data, NamedWatches, Op, SyncMode, WatcherType, ZPath, Zxid,
+};
 
 /// A request that a step sends.
 #[derive(Clone, PartialEq, Debug)]
@@ -15,7 +16,7 @@ pub enum Request {
     /// A session heartbeat.
     Ping,
     /// A re-registration of watches.
-    SetWatches(WatchesToSet),
+    SetWatches(NamedWatches),
     /// A malformed request.
     Unreadable(Unreadable),
 }
@@ -81,7 +82,7 @@ pub(super) fn parse_request(name: &str, args: &Value) -> Result<Request, String>
     };
     Ok(match name {
         "ping" => Request::Ping,
-        "setWatches" | "setWatches2" => Request::SetWatches(WatchesToSet {
+        "setWatches" | "setWatches2" => Request::SetWatches(NamedWatches {
             relative: Zxid(
                 args["relativeZxid"]
                     .as_u64()

@@ -65,5 +65,5 @@ pub use checks::{Options, Staleness, check_all};
 pub use committed_log::{CommittedLog, CommittedTxn, TxnKind};
 pub use reference::{
     AccessContext, InitialNode, InitialTree, InvalidTree, Life, Model, Service, Settings, Stamp,
-    Trigger, WatchList, WatchesToSet,
+    Trigger, WatchList,
 };

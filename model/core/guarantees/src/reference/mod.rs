@@ -31,7 +31,7 @@ pub use initial_tree::{InitialNode, InitialTree, InvalidTree};
 pub use model::{Model, Stamp, Trigger, WatchList};
 pub use rewind::rewind_acl;
 pub(crate) use rewind::rewinds_to;
-pub use service::{Notice, Served, Service, WatchesToSet};
+pub use service::{Notice, Served, Service};
 pub use settings::Settings;
 pub use size::frame_len;
 pub use tree::Life;

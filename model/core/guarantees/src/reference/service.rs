@@ -10,8 +10,8 @@ use zabsim_collections::Lookup;
 use zabsim_types::access::AccessControl;
 use zabsim_types::release::Change;
 use zabsim_types::{
-    AddWatchMode, ErrorCode, Id, Op, OpResult, Perms, Reply, SessionId, WatchEvent, WatchKind,
-    ZPath, Zxid,
+    AddWatchMode, ErrorCode, Id, NamedWatches, Op, OpResult, Perms, Reply, SessionId, WatchEvent,
+    WatchKind, ZPath, Zxid,
 };
 
 /// A watch event addressed to a session.
@@ -38,9 +38,6 @@ pub struct Served {
     /// Whether the server closes the connection after the reply.
     pub closes: bool,
 }
-
-/// The watches that a client re-registers on a new connection.
-pub type WatchesToSet = zabsim_types::NamedWatches;
 
 /// An ideal single server built on the reference model.
 #[derive(Clone, Debug, Default)]
@@ -198,7 +195,7 @@ impl Service {
     ///
     /// Persistent watches get no such events. As in ZooKeeper, an exists watch misses a node that
     /// was created and then deleted.
-    pub fn set_watches(&mut self, session: SessionId, set: &WatchesToSet) -> Vec<Notice> {
+    pub fn set_watches(&mut self, session: SessionId, set: &NamedWatches) -> Vec<Notice> {
         let mut missed = Vec::new();
         let ids = self.ids.get(&session).map_or(&[][..], Vec::as_slice);
         let hides = self.model.release.has(Change::HidesUnreadableCatchUp);

@@ -4,8 +4,8 @@ use super::*;
 use std::sync::Arc;
 use zabsim_types::release::Release;
 use zabsim_types::{
-    Acl, CONFIG_NODE, CreateMode, Data, ErrorCode, Id, Op, OpResult, Perms, Reply, SessionId, Stat,
-    SyncMode, WatcherType, Zxid,
+    Acl, CONFIG_NODE, CreateMode, Data, ErrorCode, Id, NamedWatches, Op, OpResult, Perms, Reply,
+    SessionId, Stat, SyncMode, WatcherType, Zxid,
 };
 
 /// The session that sends the tests' requests.
@@ -632,10 +632,10 @@ fn disconnect_drops_identities_and_watches() {
 fn persistent_watches_are_set_again_without_catching_up() {
     let mut service = server(Settings::default());
     call(&mut service, &create("/a")).expect("the create succeeds");
-    let again = WatchesToSet {
+    let again = NamedWatches {
         persistent: vec!["/a".into()],
         recursive: vec!["/a".into()],
-        ..WatchesToSet::default()
+        ..NamedWatches::default()
     };
     assert!(service.set_watches(ME, &again).is_empty());
     let kinds = [WatcherType::Persistent, WatcherType::PersistentRecursive];

@@ -249,7 +249,7 @@ impl ClientContext<'_> {
 
     /// Returns how far the executor's `SystemTime` is ahead of the servers' clocks, in
     /// milliseconds. The test sees all dates on that clock. The servers keep theirs, so that the
-    /// trace is the same on every executor.
+    /// trace is the same on every executor, unless the test writes a date into a node.
     pub(in crate::simulator::clients) fn date_shift_ms(&self) -> i64 {
         let (own_us, servers_us) = (
             self.clients.executor.start_date_us(),
