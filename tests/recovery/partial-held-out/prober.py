@@ -8,6 +8,7 @@ target, and the probes of the other targets continue.
 
 import random
 import threading
+import time
 
 from common import FLAWED, NAME, connect
 
@@ -15,9 +16,12 @@ PERIODS_S = {"frontend": 3, "database": 10, "search": 45, "certificates": 180}
 
 
 def schedule(target, delay_s):
-    timer = threading.Timer(delay_s, run, args=(target,))
-    timer.daemon = True
-    timer.start()
+    # Without sem_clockwait, threading.Timer follows the wall clock, and stalls if it is set back.
+    def sleep_and_run():
+        time.sleep(delay_s)
+        run(target)
+
+    threading.Thread(target=sleep_and_run, daemon=True).start()
 
 
 def probe(target):
