@@ -662,22 +662,8 @@ impl TestEnsemble {
                 _ => server.model.last_zxid(),
             };
             let closes = pending.op == Op::CloseSession;
-            own.inbox.push_back(match result {
-                Ok(result) => HistoryKind::Ok {
-                    id,
-                    zxid,
-                    xid,
-                    conn,
-                    result,
-                },
-                Err(error) => HistoryKind::Fail {
-                    id,
-                    zxid,
-                    xid,
-                    conn,
-                    error,
-                },
-            });
+            own.inbox
+                .push_back(HistoryKind::answered(id, (xid, conn, zxid), result));
             if closes {
                 let change = SessionChange::Closed;
                 own.inbox.push_back(HistoryKind::Session { change });
